@@ -84,7 +84,7 @@ export {
 export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/options/wait_options.ts";
-export type { CloseOptions } from "./client/session/closing.ts";
+export type { CloseOptions } from "./client/session/closer.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_class_registry.ts";
 export { closure } from "./client/submit/closure.ts";

@@ -31,7 +31,7 @@ import type { ActorAddress } from "../protocol/values/clone/format.ts";
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { serializeArguments } from "../protocol/values/serialize.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
-import { isFailedDial, SHORT_DIAL } from "./fetch/worker_reachability.ts";
+import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";

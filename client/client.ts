@@ -48,7 +48,7 @@ import {
   SCHEDULER,
   splitConnectOptions,
 } from "./options/client_options.ts";
-import { type CloseOptions, Closer } from "./session/closing.ts";
+import { type CloseOptions, Closer } from "./session/closer.ts";
 import { finishUnawaited } from "./session/finish_unawaited.ts";
 import { OwnCluster } from "./session/own_cluster.ts";
 import { ClusterAdmin, type MemoryManagerOrder, type RetireWorkersOptions } from "./cluster_admin.ts";

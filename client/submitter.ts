@@ -16,7 +16,7 @@ import { type Delayed, GRAPH_OPTIONS, type GraphOptions, isDelayed, persisted } 
 import { delayedIn, GraphSubmission } from "./graph/graph.ts";
 import type { MapStreamOptions } from "./streams/result_stream.ts";
 import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/nested_futures.ts";
-import { TaskSubmitter } from "./submit/submit.ts";
+import { TaskSubmitter } from "./submit/task_submitter.ts";
 import { timesOf } from "./options/retry_policy.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./options/task_options.ts";
 import { KEY_PREFIX } from "./submit/tokenize.ts";

@@ -2,7 +2,7 @@
 
 import { Client, offerDashboardLink, onceClosed } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/options/client_options.ts";
-import { type CloseOptions, Closer } from "../client/session/closing.ts";
+import { type CloseOptions, Closer } from "../client/session/closer.ts";
 import { OwnCluster } from "../client/session/own_cluster.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { showAs } from "../internal/inspect.ts";

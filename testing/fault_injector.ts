@@ -1,7 +1,7 @@
 /** Injects planned faults into a test cluster, and undoes them after their duration. */
 
 import type { Way } from "./network_conditions.ts";
-import type { TestClusterEngine } from "./test_cluster_internals.ts";
+import type { TestClusterEngine } from "./test_cluster_engine.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 
 /** Factor by which a `"slow"` fault raises latency and lowers bandwidth. */

@@ -5,7 +5,7 @@ import { briefly, isBatch } from "./world/trace_format.ts";
 import type { SimulatedProcess } from "./world/simulated_process.ts";
 import type { VirtualComm } from "./world/virtual_comm.ts";
 import type { Faults } from "./world/virtual_network.ts";
-import type { World } from "./world/simulation_loop.ts";
+import type { World } from "./world/world.ts";
 
 /** Latency and bandwidth of the route between two machines. */
 export interface Way {

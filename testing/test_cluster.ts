@@ -2,7 +2,7 @@
 
 import type { Client } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/options/client_options.ts";
-import { type CloseOptions, Closer } from "../client/session/closing.ts";
+import { type CloseOptions, Closer } from "../client/session/closer.ts";
 import { CONFIG, Config, type ConfigOption } from "../runtime/config/config.ts";
 import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
 import { SILENCE } from "../launcher/options.ts";
@@ -17,7 +17,7 @@ import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { NAME, RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { THREADS } from "../worker/driver/options.ts";
 import type { Way } from "./network_conditions.ts";
-import { SCHEDULER_ADDRESS, TestClusterEngine } from "./test_cluster_internals.ts";
+import { SCHEDULER_ADDRESS, TestClusterEngine } from "./test_cluster_engine.ts";
 import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
 import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";

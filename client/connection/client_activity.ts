@@ -6,7 +6,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Deadline, type DeadlineOptions } from "../../internal/async/deadline.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import type { Watchers } from "../futures/task_callbacks.ts";
+import type { Watchers } from "../futures/watchers.ts";
 
 const logger = getLogger("distributed.client");
 

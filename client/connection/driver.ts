@@ -13,7 +13,7 @@ import type { Key, RawMessage } from "../../protocol/messages/types/field_valida
 import { FlushTiming } from "./flush_timing.ts";
 import { TopicListeners } from "./topic_listeners.ts";
 import { GcTrigger } from "../futures/gc_trigger.ts";
-import { Watchers } from "../futures/task_callbacks.ts";
+import { Watchers } from "../futures/watchers.ts";
 import type { ClientState } from "../state/client_state.ts";
 import type { ClientEffects } from "../state/effects.ts";
 import type { KeyRefId, KeyState } from "../state/key_state.ts";

@@ -13,7 +13,7 @@ import type { FieldsOf, Operation } from "../../protocol/messages/types/operatio
 import type { SendMessage } from "../state/stimulus.ts";
 import type { Driver } from "./driver.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import type { Reconnector } from "./reconnect.ts";
+import type { Reconnector } from "./reconnector.ts";
 import { RepeatedRequests } from "./repeated_requests.ts";
 import type { TopicListener } from "./topic_listeners.ts";
 import type { Clock } from "../../internal/async/clock.ts";

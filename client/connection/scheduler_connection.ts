@@ -25,7 +25,7 @@ import { splitting } from "../../comm/rpc/split_messages.ts";
 import { handleStream, type OnMessages } from "../../comm/rpc/handle_stream.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import { BackgroundHeartbeats } from "../heartbeat/background_heartbeats.ts";
-import type { DaskMessages } from "../python/dask_graph.ts";
+import type { DaskMessages } from "../python/dask_messages.ts";
 
 /** Callbacks of a scheduler connection. */
 export interface ConnectionEvents {

@@ -22,9 +22,9 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeInline, deserializeValue } from "../../protocol/values/serialize.ts";
 import { sharesMemory } from "../connection/inproc_payload_copies.ts";
 import type { PrefetchWindow } from "../futures/prefetch_window.ts";
-import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
+import { FetchBatcher, type Fetched } from "./fetch_batcher.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";
-import { SHORT_DIAL, WorkerRoutes } from "./worker_reachability.ts";
+import { SHORT_DIAL, WorkerRoutes } from "./worker_routes.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { DialLimits } from "../../comm/rpc/pooled_requests.ts";
 

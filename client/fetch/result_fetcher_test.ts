@@ -20,7 +20,7 @@ import type { Address, Key } from "../../protocol/messages/types/field_validator
 import { serializeValue } from "../../protocol/values/serialize.ts";
 import { tapLog } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
-import type { Fetched } from "./fetch_batching.ts";
+import type { Fetched } from "./fetch_batcher.ts";
 import { ResultFetcher, valuesOf } from "./result_fetcher.ts";
 import { whileWorkerAlive } from "./worker_liveness.ts";
 import { FetchRetries } from "./fetch_retries.ts";

@@ -40,12 +40,12 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";
-import { ScatterBatcher } from "./scatter_batching.ts";
+import { ScatterBatcher } from "./scatter_batcher.ts";
 import { ScatterDeduplication } from "./scatter_deduplication.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
-import { ReusableBuffer } from "./buffer_reuse.ts";
+import { ReusableBuffer } from "./reusable_buffer.ts";
 import { UploadLimit } from "./upload_limit.ts";
-import type { WorkerRoutes } from "./worker_reachability.ts";
+import type { WorkerRoutes } from "./worker_routes.ts";
 import type { Lifecycle } from "../connection/lifecycle.ts";
 import type { SchedulerClient } from "../connection/scheduler_client.ts";
 import type { TaskRegistry } from "../futures/task_registry.ts";

@@ -58,7 +58,7 @@ export interface SourceOptions extends Surroundings {
   readonly later?: Later | undefined;
   /**
    * Whether the worker needs the class `fn` itself, the class without its parent and static fields
-   * (`bare_class.ts`), or a function that constructs it. Default: no class.
+   * (see `bareClass`), or a function that constructs it. Default: no class.
    */
   readonly asClass?: keyof typeof CLASS_WRAPPERS | undefined;
 }

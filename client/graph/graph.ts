@@ -26,7 +26,7 @@ import {
   refusalBy,
   type SubmitHost,
   TaskSubmitter,
-} from "../submit/submit.ts";
+} from "../submit/task_submitter.ts";
 import { type TaskOptions, withSignal } from "../options/task_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 

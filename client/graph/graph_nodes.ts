@@ -8,7 +8,7 @@ import { isFuture } from "../futures/future.ts";
 import { referenceAt, referenceTo } from "../submit/arguments.ts";
 import { type Delayed, type DelayedCall, type Handle, heldState, isDelayed, planOf } from "./delayed.ts";
 import type { PathStep } from "../submit/nested_futures.ts";
-import { refusalBy, type SubmitHost } from "../submit/submit.ts";
+import { refusalBy, type SubmitHost } from "../submit/task_submitter.ts";
 import type { TaskOptions } from "../options/task_options.ts";
 import { taskToken } from "../submit/tokenize.ts";
 
@@ -32,7 +32,7 @@ export interface GraphNode {
   readonly options: TaskOptions;
   readonly isPure: boolean;
   /**
-   * Identifies the task within the graph. Tasks that would get the same key (see `#prepare` in `submit.ts`)
+   * Identifies the task within the graph. Tasks that would get the same key (see `#prepare` in `task_submitter.ts`)
    * have the same id. In rare cases, tasks with different keys do too.
    */
   readonly id: string;

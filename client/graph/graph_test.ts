@@ -8,7 +8,7 @@ import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
 import { SharedTasks } from "../submit/shared_tasks.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
-import type { SubmitHost } from "../submit/submit.ts";
+import type { SubmitHost } from "../submit/task_submitter.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786" as Address;
 

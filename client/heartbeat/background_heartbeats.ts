@@ -11,7 +11,7 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { TlsContext } from "../../security/live/tls_context.ts";
-import { HeartbeatThread } from "./shared_thread.ts";
+import { HeartbeatThread } from "./heartbeat_thread.ts";
 import type { HeartbeatSettings } from "./thread.ts";
 
 const logger = getLogger("distributed.client");

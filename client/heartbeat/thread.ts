@@ -1,4 +1,4 @@
-/** The entry point of the heartbeat thread, which `shared_thread.ts` starts. */
+/** The entry point of the heartbeat thread, which `heartbeat_thread.ts` starts. */
 
 import { connect } from "../../comm/core/connect.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";

@@ -1,5 +1,6 @@
 /**
- * Connects a client to its scheduler and registers it for the first time. `reconnect.ts` handles reconnects.
+ * Connects a client to its scheduler and registers it for the first time. `connection/reconnector.ts` handles
+ * reconnects.
  */
 
 import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";
@@ -22,7 +23,7 @@ import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
 import type { ClientOptions } from "../options/client_options.ts";
 import { firstAttempt, type FirstConnection, type Ticket } from "../connection/register.ts";
 import { JOURNAL_WAIT_MS } from "../../protocol/messages/types/journal.ts";
-import type { ConnectionSettings } from "../connection/reconnect.ts";
+import type { ConnectionSettings } from "../connection/reconnector.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -30,7 +30,7 @@ import {
 } from "../futures/future.ts";
 import type { PrefetchWindow } from "../futures/prefetch_window.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
-import type { Watchers } from "../futures/task_callbacks.ts";
+import type { Watchers } from "../futures/watchers.ts";
 import { taskError } from "../futures/task_error.ts";
 import type { TaskRegistry } from "../futures/task_registry.ts";
 import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";

@@ -6,7 +6,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "../functions/body_hash.ts";
 import { placeholderFor } from "../functions/known_bodies.ts";
-import { type SubmitHost, TaskSubmitter } from "./submit.ts";
+import { type SubmitHost, TaskSubmitter } from "./task_submitter.ts";
 import { absoluteFolder, CACHE_FOLDER } from "../cache/location.ts";
 
 /** Options of {@linkcode Client.listCache} and {@linkcode Client.clearCache}. */

@@ -27,7 +27,7 @@ import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { PeerConcurrencyLimit } from "./fairness/concurrency_limit.ts";
+import { PeerConcurrencyLimit } from "./fairness/peer_concurrency_limit.ts";
 import { accountOf, charged, turnOf } from "./fairness/cpu_accounting.ts";
 import { Quotas } from "./fairness/quotas.ts";
 import { isCancelRequest } from "./cancel_request.ts";

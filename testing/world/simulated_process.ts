@@ -9,7 +9,7 @@ import type { Ids } from "../../internal/ids.ts";
 import { Random } from "../../internal/random.ts";
 import type { VirtualComm } from "./virtual_comm.ts";
 import type { VirtualNetwork } from "./virtual_network.ts";
-import { check, type World } from "./simulation_loop.ts";
+import { check, type World } from "./world.ts";
 
 /** Maximum seconds by which a timer fires late. */
 const LATE_MAX = 0.0005;

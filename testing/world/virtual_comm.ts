@@ -13,7 +13,7 @@ import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/frami
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { isBatch } from "./trace_format.ts";
 import type { SimulatedProcess } from "./simulated_process.ts";
-import type { World } from "./simulation_loop.ts";
+import type { World } from "./world.ts";
 
 /** Bytes that a dead connection buffers before writes block. */
 const BUFFER = 65_536;

@@ -15,7 +15,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "bag/formats/common/compression.ts DecompressionError",
     "bag/formats/parquet/thrift.ts IncompleteError",
     "bag/formats/common/writer.ts BadRowError",
-    "client/connection/reconnect.ts Unanswered",
+    "client/connection/reconnector.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
     "comm/core/handshake.ts ClosedBeforeHandshake",
@@ -51,7 +51,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "tells of a bug in this package": [
     "internal/assert.ts AssertionError",
     "runtime/machine/story.ts InvalidTransition",
-    "testing/world/simulation_loop.ts SimulationFailure",
+    "testing/world/world.ts SimulationFailure",
   ],
 };
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { Scatterer } from "../../client/fetch/scatter.ts";
-import { ReusableBuffer } from "../../client/fetch/buffer_reuse.ts";
+import { ReusableBuffer } from "../../client/fetch/reusable_buffer.ts";
 import { UPLOADS_MAX } from "../../client/fetch/upload_limit.ts";
 import { Session } from "../../client/session/session.ts";
 import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";

@@ -4,7 +4,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, DistributedError, SchedulerClosed } from "../../mod.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { silenceLogs } from "../../runtime/config/logging.ts";
-import { TestClusterEngine } from "../../testing/test_cluster_internals.ts";
+import { TestClusterEngine } from "../../testing/test_cluster_engine.ts";
 import { watchGlobals } from "../../testing/virtual_timers.ts";
 
 const sleep = (seconds: number) => new Promise((resolve) => setTimeout(resolve, 1000 * seconds));

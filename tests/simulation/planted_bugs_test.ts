@@ -1,6 +1,6 @@
 import { assert, assertMatch } from "@std/assert";
 import { runSimulation } from "../support/simulation/simulation.ts";
-import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
 import { PLANTED_BREAKS } from "../support/simulation/planted_breaks.ts";
 import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted_bugs.ts";
 import { PLANTED_IMPURE_BUGS } from "../support/simulation/planted_impure_bugs.ts";

@@ -4,7 +4,7 @@ import { parseProfile } from "../support/simulation/profile.ts";
 import { SERIES } from "../support/simulation/seeds.ts";
 import { Parts } from "../support/simulation/setting.ts";
 import { runSimulation, Simulation } from "../support/simulation/simulation.ts";
-import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
 
 class LostOrders extends Parts {
   override toWorker(message: WorkerCommand): readonly WorkerCommand[] {

@@ -3,7 +3,7 @@
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { parseProfile } from "../../tests/support/simulation/profile.ts";
 import { runSimulation, Simulation } from "../../tests/support/simulation/simulation.ts";
-import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
 

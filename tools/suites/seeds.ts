@@ -4,7 +4,7 @@
  * tenth of those.
  */
 
-import { SimulationFailure } from "../../testing/world/simulation_loop.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
 import { SERIES, type Series, USUAL } from "../../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../../tests/support/simulation/simulation.ts";
 import { commitSeed, gateSample } from "../common/commit_sample.ts";

@@ -53,7 +53,7 @@ class MachineClient extends SimulatedClient {
 
   /** Whether the scheduler has confirmed all cancellations. */
   get isConfirmed(): boolean {
-    return this.handle().heard >= this.#cancellation;
+    return this.handle().acked >= this.#cancellation;
   }
 
   override read(report: ClientReport): void {

@@ -5,7 +5,7 @@
 
 import { ActorLostError, type Client } from "../../../mod.ts";
 import { simulate, type SimulateOptions, type TestCluster } from "../../../testing.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 
 /** What an actor answers. */
 interface Diary {

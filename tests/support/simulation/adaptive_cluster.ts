@@ -18,7 +18,7 @@ import { epochOf, Parts, type Setting } from "./setting.ts";
 import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue } from "./workload.ts";
-import { check, World } from "../../../testing/world/simulation_loop.ts";
+import { check, World } from "../../../testing/world/world.ts";
 
 /** Nothing goes wrong. */
 const CALM: Partial<Profile> = {

@@ -11,7 +11,7 @@ import type { SimulatedProcess } from "../../../testing/world/simulated_process.
 import type { Parts } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { Faults } from "../../../testing/world/virtual_network.ts";
-import type { World } from "../../../testing/world/simulation_loop.ts";
+import type { World } from "../../../testing/world/world.ts";
 
 /** Sees what passes the network. */
 export interface Observer {

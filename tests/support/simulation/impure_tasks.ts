@@ -10,7 +10,7 @@ import type { Session } from "../../../client/session/session.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
 import { CommClosed } from "../../../comm/core/errors.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, NO_ARGUMENTS, unpackValue } from "./workload.ts";
 

@@ -6,7 +6,7 @@
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { standardState } from "../../../scheduler/driver/create_state_machine.ts";
 import type { Fact, FactKind } from "../../../scheduler/state/model/journal_facts.ts";
-import { check, type World } from "../../../testing/world/simulation_loop.ts";
+import { check, type World } from "../../../testing/world/world.ts";
 import type { VirtualDisk } from "./virtual_disk.ts";
 
 /** Seconds after which a change must be in the journal. */

@@ -8,7 +8,7 @@ import type { Session } from "../../../client/session/session.ts";
 import type { Future } from "../../../client/futures/future.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import type { JournalPromises, TimedRun } from "./journal_checks.ts";
 import type { Outages } from "./outages.ts";
 import type { Setting } from "./setting.ts";

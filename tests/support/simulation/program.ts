@@ -8,7 +8,7 @@ import type { Future } from "../../../client/futures/future.ts";
 import { CancelledError, SchedulerClosed, TaskError } from "../../../client/futures/errors.ts";
 import { stateOf } from "../../../client/futures/future.ts";
 import { Session } from "../../../client/session/session.ts";
-import { ownStates } from "../../../client/submit/submit.ts";
+import { ownStates } from "../../../client/submit/task_submitter.ts";
 import { pythonTask } from "../../../client/python/python_task.ts";
 import type { ClientState } from "../../../client/state/client_state.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
@@ -37,7 +37,7 @@ import {
   PYTHON_FUNCTION,
   unpackValue,
 } from "./workload.ts";
-import { check, SimulationFailure } from "../../../testing/world/simulation_loop.ts";
+import { check, SimulationFailure } from "../../../testing/world/world.ts";
 import { ImpureTasks } from "./impure_tasks.ts";
 import { type LimitedParts, runLimitedTasks } from "./limited_tasks.ts";
 import { SideTasks } from "./side_tasks.ts";

@@ -8,7 +8,7 @@ import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.
 import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { loadVectors } from "../protocol/vectors.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 
 /** A message of a stream. */
 export type StreamMessage = { readonly op: string } & Readonly<Record<string, unknown>>;

@@ -10,7 +10,7 @@ import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.
 import { decodePickle, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { Catalogue } from "./workload.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 
 /** A graph, as the scheduler passes it on. */
 interface CommandTarget {

@@ -13,7 +13,7 @@ import { isBatch } from "../../../testing/world/trace_format.ts";
 import type { Setting } from "./setting.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
 
 /** Messages that Python's workers do not have. */

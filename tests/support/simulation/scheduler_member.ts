@@ -4,7 +4,7 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import { standardArguments } from "../../../scheduler/driver/create_state_machine.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { SchedulerServer } from "../../../scheduler/scheduler_server.ts";

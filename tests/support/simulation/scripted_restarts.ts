@@ -3,7 +3,7 @@
 import { Session } from "../../../client/session/session.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
-import { World } from "../../../testing/world/simulation_loop.ts";
+import { World } from "../../../testing/world/world.ts";
 import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { silenceLogs } from "../../../runtime/config/logging.ts";
 import { RandomFaults } from "./faults.ts";

@@ -19,7 +19,7 @@ import type { Profile } from "./profile.ts";
 import type { PeerEmulation, SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
-import type { World } from "../../../testing/world/simulation_loop.ts";
+import type { World } from "../../../testing/world/world.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 
 /** Virtual time begins at this time of all clocks that are right. */

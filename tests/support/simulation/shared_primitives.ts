@@ -14,7 +14,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../../comm/rpc/errors.ts";
 import type { Random } from "../../../internal/random.ts";
-import { check, type World } from "../../../testing/world/simulation_loop.ts";
+import { check, type World } from "../../../testing/world/world.ts";
 
 /** Locks, with the number of their holders at a time. */
 const LOCKS = [["lock", 1], ["semaphore", 2]] as const;

@@ -8,7 +8,7 @@ import { type Future, stateOf } from "../../../client/futures/future.ts";
 import type { Session } from "../../../client/session/session.ts";
 import { CommClosed } from "../../../comm/core/errors.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, NO_ARGUMENTS, unpackValue, versionArguments } from "./workload.ts";

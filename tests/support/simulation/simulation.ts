@@ -29,7 +29,7 @@ import { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import { Waits } from "./waits.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue, makeAnnotations } from "./workload.ts";
-import { check, SimulationFailure, World } from "../../../testing/world/simulation_loop.ts";
+import { check, SimulationFailure, World } from "../../../testing/world/world.ts";
 import { JournalPromises } from "./journal_checks.ts";
 import { type OutageCounts, Outages } from "./outages.ts";
 import { VirtualDisk } from "./virtual_disk.ts";

@@ -6,7 +6,7 @@ import { decodeRows } from "../../../scheduler/journal/rows.ts";
 import type { JournalRow, JournalStore, RowChange } from "../../../scheduler/journal/store.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
-import { check, type World } from "../../../testing/world/simulation_loop.ts";
+import { check, type World } from "../../../testing/world/world.ts";
 
 /** Name of the journal in options and messages. */
 export const JOURNAL_NAME = "virtual.journal";

@@ -23,7 +23,7 @@ import {
   unpackValue,
   versionIn,
 } from "./workload.ts";
-import { check, type World } from "../../../testing/world/simulation_loop.ts";
+import { check, type World } from "../../../testing/world/world.ts";
 import type { JournalPromises } from "./journal_checks.ts";
 
 /** What a {@linkcode VirtualExecutor} is made with. */

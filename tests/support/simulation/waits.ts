@@ -1,6 +1,6 @@
 /** Advances virtual time: for a duration, until an event, or until a condition holds. */
 
-import { check, SimulationFailure, type World } from "../../../testing/world/simulation_loop.ts";
+import { check, SimulationFailure, type World } from "../../../testing/world/world.ts";
 
 /** Virtual seconds after the last fault, within which all must end, also if no worker gives its results. */
 const PATIENCE = 300;

@@ -15,7 +15,7 @@ import type { SimulatedProcess } from "../../../testing/world/simulated_process.
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
 import { VirtualExecutor } from "./virtual_executor.ts";
-import { check } from "../../../testing/world/simulation_loop.ts";
+import { check } from "../../../testing/world/world.ts";
 import { OUTAGE_SECONDS } from "./profile.ts";
 
 /** How a worker is made. */

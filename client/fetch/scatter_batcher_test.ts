@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
-import { ScatterBatcher } from "./scatter_batching.ts";
+import { ScatterBatcher } from "./scatter_batcher.ts";
 
 Deno.test("ScatterBatcher batches by target, and fails only the value that is too large by itself", async () => {
   const batch = new ScatterBatcher((_: number, data) => {

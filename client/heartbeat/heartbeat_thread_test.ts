@@ -6,7 +6,7 @@ import type { Address, ClientId } from "../../protocol/messages/types/field_vali
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
 import { testOperations } from "../../tests/support/network/test_operations.ts";
-import { HeartbeatThread } from "./shared_thread.ts";
+import { HeartbeatThread } from "./heartbeat_thread.ts";
 
 Deno.test("HeartbeatThread serves all clients with one thread, also after one has failed or left", async () => {
   const events = new EventEmitter();

@@ -12,7 +12,7 @@ import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts"
 import { decodePickle, type PyObject } from "../../protocol/pickle/decode.ts";
 import { pythonNameOf } from "../../protocol/values/python/convert.ts";
 import type { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
-import { DaskMessages } from "./dask_graph.ts";
+import { DaskMessages } from "./dask_messages.ts";
 import { pythonTask } from "./python_task.ts";
 
 const HASH = "f" as FunctionHash;

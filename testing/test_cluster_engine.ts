@@ -19,11 +19,11 @@ import { ReconnectingWorker } from "../worker/reconnect.ts";
 import { NetworkConditions, type Way } from "./network_conditions.ts";
 import { ExternalIo } from "./external_io.ts";
 import { runIn, type Surroundings, VirtualTimers } from "./virtual_timers.ts";
-import { TimeDriver } from "./advance_virtual_time.ts";
+import { TimeDriver } from "./time_driver.ts";
 import { SimulatedExecutor } from "./simulated_executor.ts";
 import { type RoleKind, SimulatedProcess } from "./world/simulated_process.ts";
 import { VirtualNetwork } from "./world/virtual_network.ts";
-import { World } from "./world/simulation_loop.ts";
+import { World } from "./world/world.ts";
 
 /** Name of the scheduler. */
 const SCHEDULER = "scheduler";

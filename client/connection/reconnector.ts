@@ -15,7 +15,7 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { DaskMessages } from "../python/dask_graph.ts";
+import { DaskMessages } from "../python/dask_messages.ts";
 import type { Driver } from "./driver.ts";
 import { SchedulerConnection } from "./scheduler_connection.ts";
 import { clientId, register, type RegisteredConnection, type Registration } from "./register.ts";

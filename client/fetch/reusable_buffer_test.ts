@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { ReusableBuffer } from "./buffer_reuse.ts";
+import { ReusableBuffer } from "./reusable_buffer.ts";
 
 const MIB = 2 ** 20;
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PeerConcurrencyLimit } from "./concurrency_limit.ts";
+import { PeerConcurrencyLimit } from "./peer_concurrency_limit.ts";
 
 Deno.test("PeerConcurrencyLimit limit the concurrent requests of a peer, in FIFO order, without affecting other peers", async () => {
   const slots = new PeerConcurrencyLimit(2);

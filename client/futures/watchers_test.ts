@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";
-import { Watchers } from "./task_callbacks.ts";
+import { Watchers } from "./watchers.ts";
 
 /** Three pending tasks, and a watcher of all. */
 function watched(): {

@@ -4,7 +4,7 @@ import { CommTimeoutError } from "../../comm/core/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { WorkerRoutes } from "./worker_reachability.ts";
+import { WorkerRoutes } from "./worker_routes.ts";
 
 const [SCHEDULER, ONE, OTHER] = ["tcp://s:1", "tcp://a:1", "tcp://b:1"] as [Address, Address, Address];
 

@@ -4,7 +4,7 @@ import type { Address, Key } from "../../protocol/messages/types/field_validator
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
+import { FetchBatcher, type Fetched } from "./fetch_batcher.ts";
 
 /** A fetch that the test resolves by hand. */
 interface Asked {

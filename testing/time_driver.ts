@@ -4,7 +4,7 @@
  */
 
 import type { ExternalIo } from "./external_io.ts";
-import type { World } from "./world/simulation_loop.ts";
+import type { World } from "./world/world.ts";
 
 /** Options of a {@linkcode TimeDriver}. */
 export interface TimeDriverOptions {
