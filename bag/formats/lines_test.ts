@@ -79,3 +79,9 @@ Deno.test("sourceOf names an invalid option", () => {
   );
   assertEquals(message.includes("secret"), false);
 });
+
+Deno.test("readText does not take NULs that pad lines for UTF-16", async () => {
+  using folder = new Folder();
+  const lines = ["Oslo\0", "\0\0\0\0\0Bern"];
+  assertEquals(await readRows("text", folder.file("padded", lines.join("\n"))), lines);
+});

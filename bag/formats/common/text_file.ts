@@ -97,10 +97,13 @@ export async function sampleText(
 
 /**
  * Refuses UTF-16 and UTF-32 without a BOM, which can be valid UTF-8. They have a NUL in the first character
- * or the first line end. Longer runs of NULs pass, since a crash leaves those in logs.
+ * or the first line end. Other NULs pass: a crash leaves runs of them in logs, and exports pad lines with
+ * them.
  */
 function refuseWideText(file: FileInfo, bytes: Buffer): void {
-  if (!/^(?:[^]?|[^\n]*\n)\0(?!\0{3})|^[^\n]*\0\n/.test(bytes.toString("latin1"))) return;
+  const start = bytes.toString("latin1");
+  // In big-endian text that is valid UTF-8, the first byte looks like a control character.
+  if (!/^(?:[^]?|[^\n]*\n)\0(?!\0{3})|^[^ -\xff][^\n]*\0\n/.test(start)) return;
   const option = `{ encoding: "utf-16${bytes.indexOf(0) % 2 === 0 ? "be" : "le"}" }`;
   throw new BadFileError(
     file,
