@@ -5,6 +5,7 @@
 
 import { encodePart } from "./message.ts";
 import { Written } from "../msgpack/serialized.ts";
+import { concatenate } from "../../internal/bytes.ts";
 
 /** Number of items encoded between two yields. A container with more items counts as long. */
 const SLICE = 500;
@@ -42,15 +43,7 @@ export function isLong(answer: unknown): boolean {
 export function* writeInSlices(answer: unknown): Generator<undefined, Written> {
   const pieces: Uint8Array[] = [];
   const values = yield* write(answer, pieces);
-  let size = 0;
-  for (const piece of pieces) size += piece.byteLength;
-  const bytes = new Uint8Array(size);
-  let at = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.byteLength;
-  }
-  return new Written(bytes, values);
+  return new Written(concatenate(pieces), values);
 }
 
 /** Encodes a long value and appends the bytes to `pieces`. Returns the number of values encoded. */
