@@ -32,8 +32,8 @@ export interface GraphNode {
   readonly options: TaskOptions;
   readonly isPure: boolean;
   /**
-   * Identifies the task within the graph. Tasks that would get the same key (see `#prepare` in `task_submitter.ts`)
-   * have the same id. In rare cases, tasks with different keys do too.
+   * Identifies the task within the graph. Tasks that would get the same key (see `#prepare` in
+   * `task_submitter.ts`) have the same id. In rare cases, tasks with different keys do too.
    */
   readonly id: string;
   /** Number of dependents of all tasks with this `id`; infinite if user code requested the result. */

@@ -58,7 +58,7 @@ export class SchedulerState {
     const commit = features.journal.takeCommit(now);
     const { toWorker, toClient } = features.journal.takeMessages();
     const { answers, events } = m.takeAnswers();
-    const { deadline } = features;
+    const deadline = features.deadline();
     return {
       answers,
       toWorker,

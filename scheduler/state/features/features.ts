@@ -43,8 +43,6 @@ export interface FeatureOptions {
   readonly taskMemory?: number;
 }
 
-type TimedFeature = Required<Pick<Feature, "deadline" | "tick">>;
-
 /** All features of one state machine. */
 export class Features implements FeatureHooks {
   readonly fairShare: FairShare;
@@ -62,7 +60,9 @@ export class Features implements FeatureHooks {
   readonly stallWarnings: StallWarnings;
   readonly idleTimeout: IdleTimeout;
   readonly #all: Feature[] = [];
-  readonly #timed: TimedFeature[] = [];
+  /** Bound methods, which saves looking them up in a dozen different classes for each batch. */
+  readonly #deadlines: (() => number)[] = [];
+  readonly #ticks: ((now: number) => void)[] = [];
 
   constructor(m: SchedulerMachine<Features>, options: FeatureOptions) {
     const {
@@ -101,25 +101,22 @@ export class Features implements FeatureHooks {
   }
 
   #add<Added extends Feature>(feature: Added): Added {
-    assert(
-      ("deadline" in feature) === ("tick" in feature),
-      "A feature must have both `deadline` and `tick`, or neither",
-    );
     this.#all.push(feature);
-    if ("deadline" in feature) this.#timed.push(feature as TimedFeature);
+    if (feature.deadline !== undefined) this.#deadlines.push(feature.deadline.bind(feature));
+    if (feature.tick !== undefined) this.#ticks.push(feature.tick.bind(feature));
     return feature;
   }
 
-  /** The earliest deadline of all features. */
-  get deadline(): number { // hot: per batch
+  /** Returns the earliest deadline of all features. */
+  deadline(): number { // hot: per batch
     let next = Infinity;
-    for (const feature of this.#timed) next = Math.min(next, feature.deadline);
+    for (const deadline of this.#deadlines) next = Math.min(next, deadline());
     assert(!Number.isNaN(next), "The next deadline is NaN");
     return next;
   }
 
   tick(now: number): void { // hot: per batch
-    for (const feature of this.#timed) feature.tick(now);
+    for (const tick of this.#ticks) tick(now);
   }
 
   setBack(seconds: number): void {
@@ -139,14 +136,14 @@ class OverdueSuspects implements Feature {
     this.#m = m;
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     let next = Infinity;
     for (const { isolation } of this.#m.pools) next = Math.min(next, isolation.deadline);
     return next;
   }
 
   tick(now: number): void { // hot: per batch
-    if (now < this.deadline) return;
+    if (now < this.deadline()) return;
     this.#m.begin(`isolation-${now}`, now);
     settle(this.#m);
   }
@@ -164,13 +161,13 @@ class ExtensionAdapter implements Feature {
     this.#m = m;
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     return Math.min(this.#m.requests.deadline, this.#m.extensions.deadline);
   }
 
   /** Answers expired requests, and ticks the extensions whose deadline has passed. */
   tick(now: number): void { // hot: per batch
-    if (now < this.deadline) return;
+    if (now < this.deadline()) return;
     const m = this.#m;
     m.begin(`tick-${now}`, now);
     for (const [ask, giveUp] of m.requests.takeDue(now)) {

@@ -16,9 +16,9 @@ export type Check = (condition: boolean, what: string) => void;
 
 /** What the state machine does for each feature. Times are in seconds since the epoch. */
 export interface Feature {
-  /** Time at which `tick` must be called even if no stimulus arrives; `Infinity` for never. */
-  readonly deadline?: number;
-  /** Does what is due. Called after each batch of stimuli, if the feature has a `deadline`. */
+  /** Returns the time at which `tick` must be called even if no stimulus arrives; `Infinity` for never. */
+  deadline?(): number;
+  /** Does what is due. Called after each batch of stimuli. */
   tick?(now: number): void;
   /** Shifts stored times after the clock was set back by `seconds` (forward, if negative). */
   setBack?(seconds: number): void;

@@ -110,15 +110,15 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
     if (ofHost?.delete(cs) === true && ofHost.size === 0) this.#byHost.delete(cs.session.host);
   }
 
-  /** Time at which the next grace period expires. */
-  get deadline(): number { // hot: per batch
+  /** Returns the time at which the next grace period expires. */
+  deadline(): number { // hot: per batch
     return endOf(this.#byEnd.peek());
   }
 
   tick(now: number): void { // hot: per batch
-    if (now < this.deadline) return;
+    if (now < this.deadline()) return;
     const expired: ClientState[] = [];
-    while (this.deadline <= now) expired.push(this.#byEnd.pop() as ClientState);
+    while (this.deadline() <= now) expired.push(this.#byEnd.pop() as ClientState);
     for (const cs of expired) this.#byEnd.push(cs);
     for (const cs of expired) settle(this.#m, this.#expire(cs, now));
   }

@@ -64,7 +64,7 @@ export class HoldBack implements HoldBackHooks, Feature {
   }
 
   review(): boolean { // hot: per task
-    const isDue = this.#suspended.hasChanges || this.#limiters.deadline <= this.#m.now;
+    const isDue = this.#suspended.hasChanges || this.#limiters.deadline() <= this.#m.now;
     if (isDue) this.#review();
     return isDue;
   }

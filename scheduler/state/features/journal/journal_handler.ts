@@ -83,8 +83,8 @@ export class JournalHandler implements Feature {
     return replaced !== undefined;
   }
 
-  /** Time at which the next commit starts, or the wait for absent workers ends. */
-  get deadline(): number { // hot: per batch
+  /** Returns the time at which the next commit starts, or the wait for absent workers ends. */
+  deadline(): number { // hot: per batch
     return Math.min(this.#rejoinDeadline, this.#commits?.deadline ?? Infinity);
   }
 

@@ -21,13 +21,13 @@ export class Limiters implements Feature, Iterable<Limiter> {
     this.#m = m;
   }
 
-  /** Time at which {@linkcode Limiters.grant} has something to do; `-Infinity` after a change. */
-  get deadline(): number { // hot: per task
+  /** Returns the time at which {@linkcode Limiters.grant} has something to do; `-Infinity` after a change. */
+  deadline(): number { // hot: per task
     return this.#byTime.peek()?.dueAt ?? Infinity;
   }
 
   tick(now: number): void { // hot: per batch
-    if (now < this.deadline) return;
+    if (now < this.deadline()) return;
     this.#m.begin(`limit-${now}`, now);
     settle(this.#m); // grants the permits
   }
@@ -80,7 +80,7 @@ export class Limiters implements Feature, Iterable<Limiter> {
   /** Grants all permits that there is room for now. Returns their tasks. */
   grant(now: number): TaskState[] {
     const granted: TaskState[] = [];
-    while (this.deadline <= now) {
+    while (this.deadline() <= now) {
       const limiter = this.#byTime.pop() as Limiter;
       const before = granted.length;
       for (let ts = limiter.grant(now); ts !== undefined; ts = limiter.grant(now)) granted.push(ts);

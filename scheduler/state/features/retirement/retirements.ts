@@ -117,8 +117,8 @@ export class Retirements implements RetirementHooks, Feature, Iterable<Retiremen
     return true;
   }
 
-  /** Time of the next check of a draining worker. */
-  get deadline(): number { // hot: per batch
+  /** Returns the time of the next check of a draining worker. */
+  deadline(): number { // hot: per batch
     if (this.#byWorker.size === 0) return Infinity;
     let next = Infinity;
     for (const { checkAt, renewal } of this) {

@@ -49,8 +49,8 @@ export class Retries implements RetryHooks, Feature {
     return this.#byTask.size;
   }
 
-  /** Time at which the next task may run; `Infinity` if none waits. */
-  get deadline(): number { // hot: per batch
+  /** Returns the time at which the next task may run; `Infinity` if none waits. */
+  deadline(): number { // hot: per batch
     return this.#deadline;
   }
 

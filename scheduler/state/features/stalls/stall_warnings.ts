@@ -27,7 +27,7 @@ const INTERRUPTIONS_MIN = 2;
 /** Searches for stalled tasks whenever a stall may have begun, and warns their clients. */
 export class StallWarnings implements StallWarningHooks, Feature {
   /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
-  deadline: number = Infinity;
+  #checkAt = Infinity;
   readonly #m: SchedulerMachine;
   /** Whether a stall may have begun since the last check. */
   #hasChanged = false;
@@ -62,20 +62,24 @@ export class StallWarnings implements StallWarningHooks, Feature {
     }
   }
 
+  deadline(): number { // hot: per batch
+    return this.#checkAt;
+  }
+
   tick(now: number): void { // hot: per batch
-    if (this.deadline === Infinity ? this.#hasChanged : now >= this.deadline) this.#check(now);
+    if (this.#checkAt === Infinity ? this.#hasChanged : now >= this.#checkAt) this.#check(now);
   }
 
   #check(now: number): void {
     const m = this.#m;
-    const isFirst = this.deadline === Infinity;
+    const isFirst = this.#checkAt === Infinity;
     const stalls = [...this.#stalls().take(EXAMINED_MAX)];
     const lasting = stalls.filter(([ts]) => this.#tasks.has(ts));
     if (isFirst) this.#forgetEnded(lasting);
     else this.#warn(lasting.filter(([, cause]) => cause !== EXPIRED), now);
     // Keep checking while a worker is blocked: nothing else reports that the other workers ran out of work.
     const isOpen = isFirst || lasting.length < stalls.length || m.workers.values().some(blockOf);
-    this.deadline = isOpen ? now + CHECK_SECONDS : Infinity;
+    this.#checkAt = isOpen ? now + CHECK_SECONDS : Infinity;
     this.#hasChanged = false;
     this.#tasks = new Set(stalls.map(([ts]) => ts));
     const expired = isFirst ? [] : lasting.flatMap(([ts, cause]) => cause === EXPIRED ? [ts] : []);
@@ -113,7 +117,7 @@ export class StallWarnings implements StallWarningHooks, Feature {
   }
 
   setBack(seconds: number): void {
-    this.deadline -= seconds;
+    this.#checkAt -= seconds;
   }
 }
 

@@ -58,7 +58,7 @@ export class WorkStealing implements Feature {
     this.#schedule = new StealingSchedule(m.stealingInterval);
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     return this.#schedule.deadline;
   }
 

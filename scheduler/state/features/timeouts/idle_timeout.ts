@@ -17,14 +17,14 @@ export class IdleTimeout implements IdleTimeoutHooks, Feature {
     this.#seconds = seconds;
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     return this.since === null ? Infinity : this.since + this.#seconds;
   }
 
   tick(now: number): void { // hot: per batch
     if (this.#seconds === Infinity) return;
     this.since = this.#m.isIdle ? this.since ?? now : null;
-    if (now < this.deadline) return;
+    if (now < this.deadline()) return;
     this.#m.emit({ event: "idle", seconds: this.#seconds });
     // Disable the deadline, so that the event is emitted only once. New work resets it.
     this.since = Infinity;

@@ -29,12 +29,12 @@ export class WorkerTtl implements Feature {
     this.#seconds = seconds;
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     return this.#m.workers.size === 0 ? Infinity : this.#lastCheck + this.#seconds / CHECKS_PER_TTL;
   }
 
   tick(now: number): void { // hot: per batch
-    if (now >= this.deadline) this.#check(now);
+    if (now >= this.deadline()) this.#check(now);
   }
 
   /**

@@ -82,7 +82,7 @@ export class WorkerWaits implements WorkerWaitHooks, Feature {
     this.#freeWaits.delete(ask);
   }
 
-  get deadline(): number { // hot: per batch
+  deadline(): number { // hot: per batch
     if (this.#waits.size === 0 && this.#freeWaits.size === 0) return Infinity;
     let next = Infinity;
     for (const { deadline } of this.#waits.values()) next = Math.min(next, deadline);
