@@ -114,7 +114,7 @@ function callsOn(
     "SSHCluster.start": (options) => SSHCluster.start(options),
     "Scheduler.start": (options) => Scheduler.start(options),
     "Scheduler.retireWorkers": (options) => scheduler.retireWorkers(options),
-    "SecurityMakers.temporary": (options) => Security.temporary(options),
+    "Security.temporary": (options) => Security.temporary(options),
     "Semaphore.acquire": (options) => client.lock("l").acquire(options),
     "Semaphore.count": (options) => client.lock("l").count(options),
     "SharedEvent.clear": (options) => client.event("e").clear(options),
@@ -170,7 +170,9 @@ Deno.test("every public function rejects unknown options and invalid values, and
   await using client = await cluster.connectClient();
   await using scheduler = await Scheduler.start({ protocol: "inproc" });
   const calls = callsOn(cluster, scheduler, client);
-  assertEquals(Object.keys(calls).sort(), await functionsWithOptions("./mod.ts"));
+  // The documentation lists no methods of a constant, and none that a type takes from another.
+  const listed = Object.keys(calls).filter((name) => !/^(?:Security\.|Submitter\.(?!with))/.test(name));
+  assertEquals(listed.sort(), await functionsWithOptions("./mod.ts"));
   for (const [name, call] of Object.entries(calls)) {
     await t.step(name, async () => {
       assertMatch(await refusalOf(call, 0.3), /takes options as an object such as \{ \w+: .* \}, not 0\.3$/);
