@@ -70,13 +70,6 @@ export type Resolved<T, Tuples extends readonly 0[] = [0, 0, 0]> = T extends Fut
 /**
  * Like {@linkcode Resolved}, with `undefined` for the results of tasks that failed or were cancelled.
  *
- * ```ts
- * import type { Future, ResolvedIfFinished } from "jsr:@dask/distributed";
- *
- * const results: ResolvedIfFinished<{ a: Future<number>; b: 2 }> = { a: undefined, b: 2 };
- * console.log(results.a ?? "failed", results.b); // failed 2
- * ```
- *
  * @internal
  */
 export type ResolvedIfFinished<T> = T extends Future<infer R> ? R | undefined
