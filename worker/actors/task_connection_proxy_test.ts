@@ -18,18 +18,18 @@ import { TaskConnectionProxy } from "./task_connection_proxy.ts";
 function joined(
   permissions?: Permissions,
   options: CommOptions = {},
-): { readonly links: TaskConnections; readonly server: TaskConnectionProxy } {
+): { readonly connections: TaskConnections; readonly server: TaskConnectionProxy } {
   const soon = (take: (message: ProxyMessage) => void) => (message: ProxyMessage) => {
     const moved = structuredClone(message, { transfer: message.kind === "bytes" ? [message.bytes] : [] });
     queueMicrotask(() => take(moved));
   };
   const server = new TaskConnectionProxy(
     () => Promise.resolve(options),
-    soon((message) => links.handle(message)),
+    soon((message) => connections.handle(message)),
     permissions && { permissions, isChosen: false },
   );
-  const links = new TaskConnections(soon((message) => server.handle(message)));
-  return { links, server };
+  const connections = new TaskConnections(soon((message) => server.handle(message)));
+  return { connections, server };
 }
 
 /** Listens, and serves one connection. */
@@ -55,22 +55,22 @@ Deno.test("TaskConnections carries bytes both ways in order, and sees the peer c
       for (let at = 0; at < count;) at += await conn.write(buffer.subarray(at, count));
     }
   });
-  const { links } = joined();
-  const link = await links.open(echo.address, "worker");
+  const { connections } = joined();
+  const connection = await connections.open(echo.address, "worker");
   const sent = Uint8Array.from({ length: 1_000_000 }, (_, i) => i % 251);
   const written = Promise.all([
-    link.write([sent]),
-    link.write([sent.subarray(0, 7), sent.subarray(7)]),
-    link.write([sent]),
+    connection.write([sent]),
+    connection.write([sent.subarray(0, 7), sent.subarray(7)]),
+    connection.write([sent]),
   ]);
   let sum = 0;
   let count = 0;
-  for (let chunk = await link.read(); chunk !== null; chunk = await link.read()) {
+  for (let chunk = await connection.read(); chunk !== null; chunk = await connection.read()) {
     for (const byte of chunk) if (byte === (count++ % 1_000_000) % 251) sum++;
   }
   await written;
-  assertEquals([count, sum, link.sentBytes], [3_000_000, 3_000_000, 3_000_000]);
-  await link.close();
+  assertEquals([count, sum, connection.sentBytes], [3_000_000, 3_000_000, 3_000_000]);
+  await connection.close();
 });
 
 /** Waits for the end of a connection. */
@@ -81,27 +81,27 @@ async function untilGone(conn: Deno.Conn): Promise<void> {
 /** A task's connection, for which the test plays the worker. */
 async function played() {
   const posted: ProxyMessage["kind"][] = [];
-  const links = new TaskConnections(({ kind }) => posted.push(kind));
-  const opening = links.open("tcp://peer:1", "worker");
+  const connections = new TaskConnections(({ kind }) => posted.push(kind));
+  const opening = connections.open("tcp://peer:1", "worker");
   const place = { hostname: "peer", port: 1 };
-  links.handle({ kind: "opened", id: 1, local: place, remote: place });
-  return { links, posted, link: await opening };
+  connections.handle({ kind: "opened", id: 1, local: place, remote: place });
+  return { connections, posted, connection: await opening };
 }
 
 Deno.test("TaskConnections batches acknowledgements of small chunks, and reads all data before an error", async () => {
-  const { links, posted, link } = await played();
-  for (let i = 0; i < 16; i++) links.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
-  links.handle({ kind: "end", id: 1, error: "reset" });
-  for (let i = 0; i < 16; i++) assertEquals(await link.read(), Uint8Array.of(i));
-  await assertRejects(() => link.read(), Error, "reset");
+  const { connections, posted, connection } = await played();
+  for (let i = 0; i < 16; i++) connections.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
+  connections.handle({ kind: "end", id: 1, error: "reset" });
+  for (let i = 0; i < 16; i++) assertEquals(await connection.read(), Uint8Array.of(i));
+  await assertRejects(() => connection.read(), Error, "reset");
   assertEquals(posted, ["open", "taken"]);
 });
 
 Deno.test("TaskConnections waits for an acknowledgement after many chunks or many bytes", async () => {
   for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
-    const { links, link } = await played();
-    const writes = Array.from({ length: ahead + 1 }, () => link.write([new Uint8Array(bytes)]));
-    links.handle({ kind: "end", id: 1, error: "reset" });
+    const { connections, connection } = await played();
+    const writes = Array.from({ length: ahead + 1 }, () => connection.write([new Uint8Array(bytes)]));
+    connections.handle({ kind: "end", id: 1, error: "reset" });
     assertEquals((await Promise.allSettled(writes)).findIndex(({ status }) => status === "rejected"), ahead);
   }
 });
@@ -110,8 +110,8 @@ Deno.test("TaskConnectionProxy sends bytes that arrive in the same event-loop tu
   const got = new Uint8Array(1);
   {
     await using peer = listen(async (conn) => void await conn.read(got));
-    const { links, server } = joined();
-    await links.open(peer.address, "worker");
+    const { connections, server } = joined();
+    await connections.open(peer.address, "worker");
     server.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(7).buffer });
     server.handle({ kind: "end", id: 1, error: null });
   }
@@ -119,31 +119,35 @@ Deno.test("TaskConnectionProxy sends bytes that arrive in the same event-loop tu
 });
 
 Deno.test("TaskConnections reports why a connection failed", async () => {
-  const { links } = joined();
-  await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");
-  await assertRejects(() => links.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
+  const { connections } = joined();
+  await assertRejects(
+    () => connections.open("tls://127.0.0.1:1", "scheduler"),
+    Error,
+    "TLS needs certificates",
+  );
+  await assertRejects(() => connections.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
 });
 
 Deno.test("TaskConnections probes a host without TLS, which would look like a rejected handshake", async () => {
-  const { links } = joined(undefined, (await tlsSides()).client);
+  const { connections } = joined(undefined, (await tlsSides()).client);
   let heard: number | null | undefined;
   {
     await using peer = listen(async (conn) => void (heard = await conn.read(new Uint8Array(1))));
-    (await links.open(peer.address.replace("tcp:", "tls:"), "machine")).abort();
+    (await connections.open(peer.address.replace("tcp:", "tls:"), "machine")).abort();
   }
   assertEquals(heard, null);
 });
 
 Deno.test("A task's connections close on request, and with its thread", async () => {
-  const { links, server } = joined();
+  const { connections, server } = joined();
   await using first = listen(untilGone);
-  const link = await links.open(first.address, "scheduler");
-  const reading = assertRejects(() => link.read(), Error, "closed locally");
-  link.abort();
+  const connection = await connections.open(first.address, "scheduler");
+  const reading = assertRejects(() => connection.read(), Error, "closed locally");
+  connection.abort();
   await reading;
-  await assertRejects(() => link.write([new Uint8Array(1)]), Error, "closed locally");
+  await assertRejects(() => connection.write([new Uint8Array(1)]), Error, "closed locally");
   await using second = listen(untilGone);
-  await links.open(second.address, "scheduler");
+  await connections.open(second.address, "scheduler");
   server.close(); // the test hangs unless the peers see the close
 });
 
@@ -151,12 +155,12 @@ Deno.test("A task's connections are limited by its net permission", async () => 
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const place = `127.0.0.1:${listener.addr.port}`;
   for (const permissions of ["none", "read,run", "net=example.com", `net=${place}0`]) {
-    const { links } = joined(permissionsFrom(permissions));
-    const refused = () => links.open(`tcp://${place}`, "worker");
+    const { connections } = joined(permissionsFrom(permissions));
+    const refused = () => connections.open(`tcp://${place}`, "worker");
     await assertRejects(refused, Error, `Requires net access to "${place}"`, permissions);
   }
-  const { links } = joined(permissionsFrom(`net=${place}`));
-  (await links.open(`tcp://${place}`, "worker")).abort();
+  const { connections } = joined(permissionsFrom(`net=${place}`));
+  (await connections.open(`tcp://${place}`, "worker")).abort();
 });
 
 Deno.test("Connections that a task opens twice under one ID are all closed", async () => {
@@ -183,10 +187,10 @@ Deno.test("TaskCredentials presents the latest client certificate, and never one
     const { cert, key } = await pki.pair("users", name);
     return { ...own, tlsClientCert: cert, tlsClientKey: key };
   };
-  await using links = new TaskCredentials(await record("ann"), config, ownOptions);
-  const shown = async () => (await links.options()).context?.certificate.subject.at(-1)?.[1];
+  await using connections = new TaskCredentials(await record("ann"), config, ownOptions);
+  const shown = async () => (await connections.options()).context?.certificate.subject.at(-1)?.[1];
   assertEquals(await shown(), "ann");
-  await links.reload(await record("bob"));
+  await connections.reload(await record("bob"));
   assertEquals(await shown(), "bob");
 });
 
@@ -198,15 +202,15 @@ Deno.test("TaskCredentials takes a certificate that was added to a file of the w
   const config = loadConfig({ path: file, env: {} });
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
   const ownOptions = await loadCommOptions(own, "worker", config);
-  await using links = new TaskCredentials(own, config, ownOptions);
-  await assertRejects(() => links.options(), SecurityError, "is a worker");
+  await using connections = new TaskCredentials(own, config, ownOptions);
+  await assertRejects(() => connections.options(), SecurityError, "is a worker");
   const { cert, key } = await pki.pair("users");
   await Deno.writeTextFile(
     file,
     JSON.stringify({ distributed: { comm: { tls: { client: { cert, key } } } } }),
   );
   await ownOptions.context?.reload(); // as the worker does when it sees the change
-  assertEquals((await links.options()).context?.role, "client");
+  assertEquals((await connections.options()).context?.role, "client");
 });
 
 Deno.test({
@@ -219,7 +223,7 @@ Deno.test({
   const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
   const config = new Config();
   const ownOptions = await loadCommOptions(own, "worker", config);
-  const links = new TaskCredentials({ ...own, tlsClientCert: file.path }, config, ownOptions);
+  const connections = new TaskCredentials({ ...own, tlsClientCert: file.path }, config, ownOptions);
   // No timer that watches the file may be left.
-  await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
+  await file.hang(() => connections.options(), () => connections[Symbol.asyncDispose]());
 });

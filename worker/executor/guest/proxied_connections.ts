@@ -9,7 +9,7 @@ type Post = (message: ProxyMessage) => void;
 /** The proxied connections of one thread. */
 export class TaskConnections {
   readonly #post: Post;
-  readonly #links = new Map<number, TaskConnection>();
+  readonly #connections = new Map<number, TaskConnection>();
   readonly #counter: { messages: number };
   #count = 0;
 
@@ -26,17 +26,21 @@ export class TaskConnections {
   }
 
   async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream> {
-    const link = new TaskConnection(++this.#count, this.#post, () => void this.#links.delete(link.id));
-    this.#links.set(link.id, link);
-    this.#post({ kind: "open", id: link.id, address, expect });
-    await Promise.all([link.opened, first && link.write(first)]);
-    return link;
+    const connection = new TaskConnection(
+      ++this.#count,
+      this.#post,
+      () => void this.#connections.delete(connection.id),
+    );
+    this.#connections.set(connection.id, connection);
+    this.#post({ kind: "open", id: connection.id, address, expect });
+    await Promise.all([connection.opened, first && connection.write(first)]);
+    return connection;
   }
 
   /** Handles a message from the worker. */
   handle(message: ProxyMessage): void {
     this.#counter.messages++;
-    this.#links.get(message.id)?.handle(message);
+    this.#connections.get(message.id)?.handle(message);
   }
 }
 
