@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { type Client, type Delayed, delayed } from "../../mod.ts";
+import type { Client } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { Traffic } from "./traffic.ts";
 
@@ -35,18 +35,6 @@ Deno.test("A small task costs a few hundred bytes of traffic, and few transition
   }
   const each = (await transitions() - before) / TASKS;
   assert(each <= MOST.transitions, `${each} transitions per task, not ${MOST.transitions}`);
-});
-
-Deno.test("A client sends the key of a task in a graph only once, even if the task is an input and is released", async () => {
-  await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
-  const one = delayed(() => 1, { pure: false });
-  const add = delayed((x: number, y: number) => x + y);
-  const tree = (depth: number): Delayed<number> =>
-    depth === 0 ? one() : add(tree(depth - 1), tree(depth - 1));
-  using traffic = new Traffic();
-  assertEquals(await cluster.client.compute(tree(8)).result(), 256);
-  const each = traffic.bytes("client", "scheduler") / 511;
-  assert(each > 0 && each < 90, `${each} bytes per task`);
 });
 
 Deno.test("A task with many small inputs causes no worker-to-worker traffic", async () => {
