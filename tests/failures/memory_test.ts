@@ -1,7 +1,7 @@
 /** Workers stay within their memory limit. `tests/support/worker/memory_sweep.ts` has the whole sweep. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Client, Nanny, NannyOptions } from "../../mod.ts";
+import { type Client, type Nanny, type NannyOptions, wait } from "../../mod.ts";
 import { from, readParquet } from "../../bag.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { seedOf } from "../../internal/random.ts";
@@ -134,22 +134,6 @@ Deno.test("A worker with 500 MiB takes large results, and fails only the tasks t
     await client.cancel(parts);
     assertTooLarge(error, /42 inputs have 420.0 MiB/);
   });
-  await t.step("a function that keeps its large result still has it afterwards", async () => {
-    const keep = async () =>
-      await (Reflect.get(globalThis, "kept") ??
-        Object.assign(globalThis, { kept: new Uint8Array(13e7).fill(3) }).kept);
-    let kept: unknown[] | undefined;
-    // Repeat if the worker has replaced the thread, whose globals it may drop under memory pressure.
-    for (let attempt = 0; attempt < 5 && kept === undefined; attempt++) {
-      using result = client.submit(keep);
-      assertEquals(await client.submit((a: Uint8Array) => a.at(-1), result).result(), 3);
-      kept = await client.submit(() => {
-        const bytes = Reflect.get(globalThis, "kept");
-        return bytes && [bytes.length, bytes.at(-1)];
-      }).result();
-    }
-    assertEquals(kept, [13e7, 3]);
-  });
   await t.step("a scattered value that does not fit is refused, also through the scheduler", async () => {
     const scatter = (from: Client) => from.scatter(new Uint8Array(320 * MIB), { hash: false, copy: false });
     assertTooLarge(await assertRejects(() => scatter(client)), /320.0 MiB/);
@@ -161,4 +145,23 @@ Deno.test("A worker with 500 MiB takes large results, and fails only the tasks t
     );
   });
   assert(nanny.pid === pid, "the worker was restarted");
+});
+
+Deno.test("A function that keeps its large result still has it afterwards", async () => {
+  await using cluster = await startWithNanny({ tasksPerThread: 2 });
+  const { client } = cluster;
+  // Keeps the thread busy, because under memory pressure the worker replaces idle threads and their globals.
+  const busy = client.submit(() =>
+    new Promise<void>((resolve) => Reflect.set(globalThis, "finish", resolve))
+  );
+  const result = client.submit(() => Object.assign(globalThis, { kept: new Uint8Array(13e7).fill(3) }).kept);
+  await wait([result]);
+  const kept = client.submit(() => {
+    Reflect.get(globalThis, "finish")();
+    const bytes = Reflect.get(globalThis, "kept");
+    return [bytes.length, bytes.at(-1)];
+  });
+  assertEquals(await kept.result(), [13e7, 3]);
+  await busy.result();
+  assertEquals(await client.submit((a: Uint8Array) => a.at(-1), result).result(), 3);
 });
