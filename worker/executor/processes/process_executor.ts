@@ -13,8 +13,8 @@ import {
 } from "../../../protocol/messages/types/permissions.ts";
 import { grantedTo, holeIn, type RequestedPermissions } from "../../../protocol/messages/types/sandbox.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
-import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
+import { BaseExecutor } from "../runners/supervised_executor.ts";
+import { blame, secededLast, withActorCaveat } from "../supervisor/crash_attribution.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -29,7 +29,7 @@ import { timeoutError } from "../stopped_task_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions, type Sandbox } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
-import { SpareProcesses } from "./spare_processes.ts";
+import { SpareProcesses } from "../supervisor/spare_runners.ts";
 import { Entry, type ProcessEnd, type ProcessListener, TaskProcess } from "./task_process.ts";
 import { fetchLibraries, leaksFiles, needsLibraries } from "./deny_npm.ts";
 

@@ -4,8 +4,8 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import type { Entry } from "./request_records.ts";
-import type { ExecutorThread } from "./thread.ts";
+import type { Entry } from "../supervisor/records.ts";
+import type { ExecutorThread } from "./executor_thread.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

@@ -1,6 +1,6 @@
 /** Tracks threads that were replaced in good order. Each finishes its remaining tasks, and is then closed. */
 
-import type { ExecutorThread } from "./thread.ts";
+import type { ExecutorThread } from "./executor_thread.ts";
 
 /** Number of polls for which an idle thread stays open, so that its tasks' clients can finish closing. */
 const LINGER_POLLS = 2;

@@ -4,8 +4,8 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
-import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
+import { BaseExecutor } from "../runners/supervised_executor.ts";
+import { blame, secededLast, withActorCaveat } from "../supervisor/crash_attribution.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -21,8 +21,8 @@ import { AbandonedThreads } from "./abandoned_threads.ts";
 import { ENTRY } from "./launch.ts";
 import { StackHistory } from "./profile_history.ts";
 import { RetiredThreads } from "./retired_threads.ts";
-import { Entry } from "./request_records.ts";
-import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
+import { Entry } from "../supervisor/records.ts";
+import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./executor_thread.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

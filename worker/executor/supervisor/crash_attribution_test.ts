@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { blame, type Suspect } from "./crash_attribution.ts";
-import type { ExecutionRequest } from "./executor.ts";
+import type { ExecutionRequest } from "../executor.ts";
 
 function task(hasSeceded = false): Suspect {
   return { request: { functionHash: "own" } as ExecutionRequest, hasSeceded, isAlone: false, suspicion: 0 };

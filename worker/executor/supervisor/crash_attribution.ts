@@ -9,7 +9,7 @@
  * second crash is conclusive.
  */
 
-import type { ExecutionRequest } from "./executor.ts";
+import type { ExecutionRequest } from "../executor.ts";
 
 /**
  * Suspicion score at which a seceded task is blamed for crashing its thread or process. The score rises by 1

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { SpareProcesses } from "./spare_processes.ts";
+import { SpareProcesses } from "./spare_runners.ts";
 
 /** Adds processes of these sizes, one each second. Returns the sizes of those that are kept at `now`. */
 function kept(sizes: readonly number[], memoryLimit: number, now = 10_000): number[] {

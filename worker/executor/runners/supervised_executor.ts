@@ -3,12 +3,12 @@
  * outcomes.
  */
 
-import { getLogger } from "../../runtime/config/logging.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
-import { failureOf } from "./failure_and_output_reports.ts";
-import { Programs } from "./programs.ts";
+import { getLogger } from "../../../runtime/config/logging.ts";
+import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "../executor.ts";
+import { failureOf } from "../failure_and_output_reports.ts";
+import { Programs } from "../programs.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

@@ -30,7 +30,7 @@ import {
 } from "../channel/shared_task_status.ts";
 import { type Programs, Tenancy } from "../programs.ts";
 import type { TaskSettings } from "../task_settings.ts";
-import { Entries, type Entry } from "./request_records.ts";
+import { Entries, type Entry } from "../supervisor/records.ts";
 import { launchThread } from "./launch.ts";
 
 type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;

@@ -3,7 +3,7 @@
 import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
 import { SLOTS } from "../channel/shared_task_status.ts";
-import type { ExecutorThread } from "./thread.ts";
+import type { ExecutorThread } from "../threads/executor_thread.ts";
 
 const NO_BODY = new Uint8Array(0);
 
