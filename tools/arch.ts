@@ -62,6 +62,7 @@ const rules: Rules = {
     "internal/collections/heap.ts",
     "runtime/memory/policy.ts",
     "internal/units.ts",
+    "worker/executor/supervisor",
   ],
   needDeno: [
     "deploy",

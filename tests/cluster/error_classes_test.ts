@@ -45,8 +45,8 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "worker/executor/guest/functions/load_error.ts FunctionLoadError",
     "worker/executor/guest/modules/package_checks.ts NotInstalledError",
     "worker/executor/processes/permission_error.ts",
-    "worker/executor/processes/process_executor.ts",
-    "worker/executor/threads/thread_executor.ts ThreadEndedError",
+    "worker/executor/processes/task_process.ts",
+    "worker/executor/threads/executor_thread.ts ThreadEndedError",
   ],
   "tells of a bug in this package": [
     "internal/assert.ts AssertionError",

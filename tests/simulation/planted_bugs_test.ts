@@ -5,6 +5,7 @@ import { PLANTED_BREAKS } from "../support/simulation/planted_breaks.ts";
 import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted_bugs.ts";
 import { PLANTED_IMPURE_BUGS } from "../support/simulation/planted_impure_bugs.ts";
 import { PLANTED_JOURNAL_BUGS } from "../support/simulation/planted_journal_bugs.ts";
+import { PLANTED_SUPERVISOR_BUGS } from "../support/simulation/planted_supervisor_bugs.ts";
 
 /** The first seed that finds a bug, and what it says. */
 async function find(
@@ -21,7 +22,15 @@ async function find(
   return undefined;
 }
 
-for (const bug of [...PLANTED_BUGS, ...PLANTED_BREAKS, ...PLANTED_JOURNAL_BUGS, ...PLANTED_IMPURE_BUGS]) {
+const BUGS = [
+  PLANTED_BUGS,
+  PLANTED_BREAKS,
+  PLANTED_JOURNAL_BUGS,
+  PLANTED_IMPURE_BUGS,
+  PLANTED_SUPERVISOR_BUGS,
+];
+
+for (const bug of BUGS.flat()) {
   Deno.test(`Simulation finds within ${bug.seeds} seeds that ${bug.name}`, async () => {
     const found = await find(bug);
     assert(found !== undefined, `${bug.seeds} seeds did not find it`);

@@ -24,7 +24,7 @@ export interface Layer {
 export interface Rules {
   /** The layers, from the top down. */
   readonly layers: readonly Layer[];
-  /** Pure files in folders that are not pure. */
+  /** Pure files and sub-folders in layers that are not pure. */
   readonly pureFiles: readonly string[];
   /** Folders and files that may use `Deno`; all others also run on Node and Bun. */
   readonly needDeno: readonly string[];
@@ -124,7 +124,7 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
     }
     found.push(...direction(file.path, imports, layer, rules));
     if (!inAny(file.path, rules.needDeno)) found.push(...usesOfDeno(file.path, tree));
-    if (layer.pure === true || rules.pureFiles.includes(file.path)) {
+    if (layer.pure === true || inAny(file.path, rules.pureFiles)) {
       found.push(...impurities(file.path, tree, imports));
     }
   }

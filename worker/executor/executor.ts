@@ -2,8 +2,9 @@
  * The interface of executors, which run tasks for a worker. The worker's main thread keeps values serialized
  * as frames; an executor decodes them, calls the function and encodes the result.
  *
- * `threads/` and `processes/` are the two implementations. `guest/` is the code that runs next to user code
- * in those threads and processes, and `channel/` is what both sides use to communicate.
+ * `threads/` and `processes/` are the two implementations. Both leave their decisions to `supervisor/`, whose
+ * shell is `runners/`. `guest/` is the code that runs next to user code in those threads and processes, and
+ * `channel/` is what both sides use to communicate.
  */
 
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
@@ -185,7 +186,7 @@ export interface Executor extends AsyncDisposable {
   readonly takesSpares?: boolean;
   /** Resource usage of the task processes, including the CPU time of exited ones. Absent for threads. */
   readonly usage?: ProcessUsage;
-  /** The programs whose tasks are kept apart. Absent in simulations, which have no threads to replace. */
+  /** The programs whose tasks are kept apart. Absent in the test kit, which has no threads to replace. */
   readonly programs?: Programs;
   /** Queues requests, which are given in priority order. Each gets exactly one outcome. */
   execute(batch: readonly ExecutionRequest[]): void;

@@ -3,7 +3,6 @@
  */
 
 import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
-import { timeOrigin } from "../../internal/async/clock.ts";
 import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
 import { withinSpan } from "../../runtime/telemetry/tracing.ts";
@@ -17,8 +16,8 @@ export function failureOf(
   error: unknown,
   thread: number,
   seconds: number,
+  now: number = Date.now() / 1000,
 ): ExecutionFailure {
-  const now = (timeOrigin() + performance.now()) / 1000;
   return {
     kind: "failure",
     key,

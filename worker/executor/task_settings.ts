@@ -4,6 +4,7 @@ import { defaultHeapLimit } from "../../runtime/memory/policy.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
+import type { ProxiedSandbox } from "./connection_proxy.ts";
 import type { ExecutorOptions, Parking, Sampling } from "./executor.ts";
 
 /** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
@@ -17,6 +18,14 @@ export interface GivenPermissions {
   readonly byClient: boolean;
   /** The permissions that subtasks inherit; absent if tasks merely have those of the worker. */
   readonly chosen?: Permissions | undefined;
+}
+
+/** The permissions of a task process. There is one object for each set of permissions in use. */
+export interface Sandbox extends ProxiedSandbox {
+  /** The permissions, formatted as a string. */
+  readonly name: string;
+  /** Whether a client, not the worker, chose these permissions. */
+  readonly byClient: boolean;
 }
 
 /** Settings for running tasks. They are the same in all threads of a worker. */

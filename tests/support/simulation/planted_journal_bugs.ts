@@ -122,7 +122,7 @@ export const PLANTED_JOURNAL_BUGS: readonly PlantedBug[] = [
   {
     name: "a rate waits for the start of a task that began before the restart",
     seeds: 30,
-    sign: /starts no more tasks/,
+    sign: /starts no more tasks|exceeds the rate/, // a start that is not recorded is not counted either
     make: replacing(Limiter.prototype, "noteStart", (noteStart) =>
       function (this: Limiter, ts, at) {
         return !this.isRestored(ts) && noteStart.call(this, ts, at);

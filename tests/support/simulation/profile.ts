@@ -29,6 +29,8 @@ export interface Profile {
   readonly forced: number;
   /** Share of submissions that are tasks which don't end. */
   readonly endless: number;
+  /** Chance that a task crashes or blocks its thread or process. */
+  readonly runnerFaults: number;
   /** How often clients are lost. */
   readonly clientLosses: number;
   readonly allowedFailures: number;
@@ -110,6 +112,7 @@ function profileByLot(random: Random): Profile {
     cancels: sometimes(0.5, 0.8),
     forced: sometimes(0.4, 0.5),
     endless: sometimes(0.3, 0.3),
+    runnerFaults: sometimes(0.3, 0.2),
     clientLosses: sometimes(0.3, 0.3),
     allowedFailures: random.chance(0.2) ? random.below(2) : 1000,
     workerSaturation: random.pick([1.1, 1.1, 2, Infinity]),

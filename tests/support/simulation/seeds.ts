@@ -42,6 +42,7 @@ export const SERIES: readonly Series[] = [
         pauses: 0.7,
         cancels: 0.8,
         forced: 0.5,
+        runnerFaults: 0.2,
         clientLosses: 0.3,
         allowedFailures: 1,
       },

@@ -263,6 +263,9 @@ export class Simulation {
     this.#programs[0]?.endSharing();
     await this.#waits.until(() => this.#isSettled());
     await this.#passMail();
+    await this.#waits.until(() =>
+      this.#workers.values().every((one) => !one.isRunning || !one.executor.isHung)
+    );
     await this.#waits.untilCalm(() => {
       check(this.#isSettled(), () => `Not all stays ended: ${this.#describePending()}`);
       checkAgreement(this.#cluster());

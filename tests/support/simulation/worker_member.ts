@@ -134,7 +134,7 @@ export class WorkerMember {
   }
 
   async #start(): Promise<void> {
-    const { world, catalogue, journal } = this.#setting;
+    const { world, journal } = this.#setting;
     const { host, port, name, nthreads, slowness, runtime } = this.#options;
     const config = runtime === "python" ? this.#setting.pythonConfig : this.#setting.config;
     const { role } = this;
@@ -149,10 +149,9 @@ export class WorkerMember {
           rejoinTimeout: OUTAGE_SECONDS * 1000,
           makeStore: () => this.store,
           makeState: (options) => this.#makeState(options),
-          startExecutor: ({ onOutcomes, onThreads }) => {
-            const options = { role, nthreads, slowness, onOutcomes, onThreads, journal };
-            this.#executor = new VirtualExecutor(world, catalogue, options);
-            return Promise.resolve(this.#executor);
+          startExecutor: (options) => {
+            this.#executor = new VirtualExecutor(this.#setting, role, slowness, options);
+            return this.#executor.start();
           },
           usage: () => ({ memory: 0, cpuSeconds: 0 }),
         },

@@ -51,6 +51,8 @@ import { callLater, callWithin } from "./guards/sync_timeout.ts";
 
 /** Maximum milliseconds that outcomes are buffered. They are flushed before any task that may take longer. */
 const BATCH_MS = 1;
+/** Milliseconds of run time above which the outcome of an asynchronous task is not buffered. */
+const UNBATCHED_MS = 500;
 /**
  * Milliseconds between checks of the built-ins while tasks are queued. The checks take up to 5 % of the time.
  */
@@ -574,8 +576,9 @@ export class TaskLoop<Large> {
     else this.#noteRunner();
     if (isEmpty) this.#parts.onAwait(false);
     // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
-    // rerun, because a user's timer may block the thread before the next flush.
-    if (this.#next === this.#queue.length || this.#settings.keepsState) this.flush();
+    // rerun or was long, because a user's timer may block the thread before the next flush.
+    const isUrgent = this.#settings.keepsState || now() - job.start > UNBATCHED_MS;
+    if (this.#next === this.#queue.length || isUrgent) this.flush();
     this.#runSoon();
   }
 
@@ -688,6 +691,7 @@ export class TaskLoop<Large> {
     this.#previous = job;
     this.#hasEnded = true;
     this.#noteRunner();
+    if (job.isAlone) this.flush(); // or a crash of the next task would convict this suspect
   }
 
   /**

@@ -11,9 +11,8 @@ import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { PERMISSION_NAMES, type Permissions } from "../../../protocol/messages/types/permissions.ts";
 import { mayUseNpm, NPM_HOST } from "../../../protocol/messages/types/sandbox.ts";
 import { spawnCommand } from "../../../runtime/processes/deno_command.ts";
-import type { TaskSettings } from "../task_settings.ts";
-import type { CallActor } from "../executor.ts";
-import type { ProxiedSandbox, StartProxy } from "../connection_proxy.ts";
+import type { Sandbox, TaskSettings } from "../task_settings.ts";
+import type { GuestOptions } from "../runners/guest_handle.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, importMapFlag, readFlags } from "./deny_npm.ts";
@@ -30,25 +29,13 @@ export interface EntryArguments extends StartPermissions {
 }
 
 /** Options common to all task processes of a worker. */
-export interface ProcessOptions extends EntryArguments {
+export interface ProcessOptions extends EntryArguments, GuestOptions {
   /** The command that runs Deno. */
   readonly command: string;
   /** URL of `entry.ts`. */
   readonly entry: string;
   /** Limit of a process's JavaScript heap, in MiB. */
   readonly heapMib: number;
-  /** Proxies connections for tasks. Absent if tasks can't have clients. */
-  readonly startProxy?: StartProxy | undefined;
-  /** Calls actors on behalf of tasks. */
-  readonly callActor?: CallActor | undefined;
-}
-
-/** The permissions of a task process. There is one object for each set of permissions in use. */
-export interface Sandbox extends ProxiedSandbox {
-  /** The permissions, formatted as a string. */
-  readonly name: string;
-  /** Whether a client, not the worker, chose these permissions. */
-  readonly byClient: boolean;
 }
 
 /** A spawned task process. */

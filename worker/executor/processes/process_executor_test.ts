@@ -7,7 +7,7 @@ import { failure, Harness, success, waitForFile } from "../../../tests/support/w
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { isAlive } from "../../../tests/support/processes.ts";
 import { currentTask } from "../current_task.ts";
-import { ProcessEndedError } from "./process_executor.ts";
+import { ProcessEndedError } from "./task_process.ts";
 
 Deno.test("ProcessExecutor runs tasks on values of every size, in a process of their own", async () => {
   await using harness = await Harness.startProcesses();
@@ -256,6 +256,21 @@ Deno.test("ProcessExecutor goes on after a timer that a task left behind blocks 
     await log.line(/Process 1 ended/),
     /its process is blocked and starts no task, perhaps because of a timer/,
   );
+});
+
+Deno.test("ProcessExecutor reports a long task whose timer blocks its process right after it", async () => {
+  await using harness = await Harness.startProcesses();
+  const leave = () =>
+    new Promise((resolve) => {
+      // Longer than the worker looks for outcomes that are stuck. The call makes both timers due together.
+      setTimeout(() => {
+        setTimeout(resolve, 0);
+        setTimeout(() => (0, eval)("for (;;);"), 0);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+      }, 1500);
+    });
+  harness.executor.execute([harness.request(leave, [], { key: "long" }), harness.request(() => 1, [])]);
+  success(await harness.outcome("long"));
 });
 
 Deno.test("ProcessExecutor runs other tasks as usual after one that modified built-ins", async () => {

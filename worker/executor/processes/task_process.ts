@@ -1,20 +1,20 @@
-/** The worker's handle to one task process: sends it tasks, and tracks their progress from its reports. */
+/** The worker's handle to one task process: sends it tasks, and turns its reports into events. */
 
 import { timeOrigin } from "../../../internal/async/clock.ts";
+import { bytesText } from "../../../internal/units.ts";
 import { printOutput } from "../../../runtime/config/status_lines.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
-import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
-import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { isRegistered } from "../../../runtime/telemetry/opentelemetry_api.ts";
-import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
+import type { ProcessUsage } from "../executor.ts";
+import { TaskPacker } from "../channel/task_packer.ts";
 import { CallServer } from "../channel/actor_calls.ts";
-import type { ThreadCommand } from "../channel/messages.ts";
-import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
 import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
-import { type Programs, Tenancy } from "../programs.ts";
+import { type ControlCommand, GuestHandle } from "../runners/guest_handle.ts";
+import type { RunnerHandle, RunnerHost } from "../runners/supervised_executor.ts";
+import type { Observation, Outcomes } from "../supervisor/events.ts";
+import type { Task } from "../supervisor/records.ts";
+import type { Sandbox } from "../task_settings.ts";
 import { keptBytesOf, PipedFrames } from "./frame_cache.ts";
-import { launch, type Launched, type ProcessOptions, type Sandbox } from "./launch.ts";
+import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
   encodeCallReply,
   encodeCommand,
@@ -29,220 +29,68 @@ import {
 import { Pipes } from "./pipes.ts";
 import { maxMemory, plausibleUsage } from "./usage_validation.ts";
 
-const NO_BODY = new Uint8Array(0);
-/** Polls without progress after which finished tasks with unreported outcomes are taken back and rerun. */
-const RERUN_POLLS = 10;
-/** Number of polls after which a blocked process that starts no task is killed. */
-const UNRESPONSIVE_POLLS = 50;
-/**
- * Number of polls after which a process that is still starting is killed. Task time-outs don't cover
- * start-up.
- */
-const START_POLLS = 1200;
-/**
- * Milliseconds to wait for a process to answer a withdrawal before it is killed. The answer takes
- * microseconds, unless the process is suspended.
- */
-const ANSWER_MS = 500;
 /** Milliseconds that a process gets to export its spans before it is killed. */
 const EXPORT_MS = 2000;
+/** A process that dies without a reason within 1 s of getting a task may have been dead already. */
+const ALREADY_DEAD_SECONDS = 1;
 
-/** The process executor's record of a request. */
-export class Entry {
-  /** The request as the worker submitted it. */
-  readonly request: ExecutionRequest;
-  /** Body of the task's function at the time of submission; empty if the executor had none. */
-  readonly body: Uint8Array;
-  /** The permissions that the task runs with. */
-  readonly sandbox: Sandbox;
-  /** The process that the request is assigned to. */
-  process: TaskProcess | undefined = undefined;
-  /** Slot in that process. */
-  slot = -1;
-  /**
-   * `performance.now()` when the process got the request. Once `hasBegun` is set, this is instead the latest
-   * time at which the task can have started.
-   */
-  since = 0;
-  /** Whether the request is completely written to the process. Large inputs take seconds. */
-  isPiped = false;
-  /** Whether the task is known to have started. */
-  hasBegun = false;
-  /** Seconds that the task ran in a process that has exited. */
-  seconds = 0;
-  /** Whether the worker has withdrawn the request. That takes effect only if the task has not started. */
-  isWithdrawn = false;
-  /** Why the task must stop, if it must. */
-  stopReason: StopReason | undefined = undefined;
-  /** Whether the task must run alone, because it is suspected of crashing a process. */
-  isAlone = false;
-  /** Whether the task seceded in its latest run. Stays set after the process exits, for crash attribution. */
-  hasSeceded = false;
-  /**
-   * Multiplier of the time that the request may wait at the head of a process's queue before the worker takes
-   * it back. The multiplier doubles each time that happens. Otherwise a request that every process is slow to
-   * start would never run.
-   */
-  backOff = 1;
-  /** Suspicion score for crash attribution; see `crash_attribution.ts`. */
-  suspicion = 0;
+/** How far a task is known to have come. Writing large inputs to the pipe takes seconds. */
+const Stage = { piping: 0, piped: 1, begun: 2 } as const;
 
-  /** Creates the record of an unassigned request. */
-  constructor(request: ExecutionRequest, body: Uint8Array | undefined, sandbox: Sandbox) {
-    this.request = request;
-    this.body = body ?? NO_BODY;
-    this.sandbox = sandbox;
-  }
-}
-
-/** How a process ended. */
-export interface ProcessEnd {
-  /** Exit code. */
-  readonly code: number;
-  /** Signal that ended the process, if any. */
-  readonly signal: Deno.Signal | null;
-  /** The reason given by the process or the executor, as a clause for an error message. */
-  readonly reason: string | undefined;
-  /** Hash of the function that caused the process to end, if known. */
-  readonly functionHash: FunctionHash | undefined;
-  /** Resident bytes if the process exceeded its memory limit; else 0. */
-  readonly tooManyBytes: number;
-  /** The task that caused the process to end, if known. */
-  readonly culprit: Entry | undefined;
-  /** Whether the exit came from code that a finished task left running. */
-  readonly isLeftOver: boolean;
-  /** Whether the process had finished starting. */
-  readonly wasReady: boolean;
-  /** The tail of the process's stderr. */
-  readonly stderrTail: string;
-}
-
-/** Callbacks of a process. */
-export interface ProcessListener {
-  /** Called when the process is ready for commands. */
-  onReady(process: TaskProcess): void;
-  /** Called with the outcomes of tasks that have ended. */
-  onOutcomes(process: TaskProcess, outcomes: ExecutionOutcome[]): void;
-  /** These requests were taken back, and can be assigned again. */
-  onTakenBack(process: TaskProcess, entries: readonly Entry[]): void;
-  /** The process had an uncaught error that failed no task. */
-  onStray(process: TaskProcess, text: string): void;
-  /** A task wrote to its console. `request` is undefined if the task had already ended. */
-  onLog(level: LineLevel, text: string, request: ExecutionRequest | undefined): void;
-  /** A task seceded, `seconds` after it started. */
-  onSecede(process: TaskProcess, request: ExecutionRequest, seconds: number): void;
-  /** The process ended. Called once. */
-  onEnd(process: TaskProcess, end: ProcessEnd): void;
+/** The process that ran a task ended before the task did, or could not start. */
+export class ProcessEndedError extends Error {
+  /** Class name. */
+  override readonly name = "ProcessEndedError";
 }
 
 /** The worker's handle to one task process. */
-export class TaskProcess {
-  /** Number of the process, starting at 1. A replacement keeps the number. */
-  readonly number: number;
-  /** The permissions of the process's tasks. */
-  readonly sandbox: Sandbox;
-  /** Settles when the process has exited. */
-  readonly ended: Promise<void>;
-  readonly #tenancy: Tenancy;
-  readonly #listener: ProcessListener;
-  readonly #child: Launched;
-  readonly #pipes: Pipes;
-  readonly #packer = new TaskPacker<Frame>((frame) => frame, (frame) => frame);
-  readonly #frames: PipedFrames;
-  /** Entries by slot, in the order they were given. */
-  readonly #entries = new Map<number, Entry>();
-  readonly #freeSlots = Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
-  /**
-   * Slots of withdrawn requests that the task loop has not skipped yet, and which can't be reused until then.
-   */
-  readonly #unskipped = new Set<number>();
-  /** Requests that the task loop reported as skipped before the relay thread confirmed their withdrawal. */
-  readonly #skippedEarly = new Set<Entry>();
-  /**
-   * The requests of each unanswered withdrawal. By the time of the reply, a slot may hold another request.
-   */
-  readonly #asked: ReadonlySet<Entry>[] = [];
-  readonly #keepsState: boolean;
-  readonly #tasksPerThread: number;
-  #isReady = false;
-  #isEnded = false;
-  /** The process's time origin, on this thread's `performance.now()` clock. */
-  #zeroAt = 0;
-  #reason: string | undefined = undefined;
-  #functionHash: FunctionHash | undefined = undefined;
-  #tooManyBytes = 0;
-  #culprit: Entry | undefined = undefined;
-  #isLeftOver = false;
-  /** Entries that have seceded. */
-  readonly #seceded = new Set<Entry>();
-  /** The crash suspect that is running alone, until it ends or secedes. */
-  #suspect: Entry | undefined = undefined;
-  readonly #startProxy: StartProxy | undefined;
-  #links: ProxyServer | undefined = undefined;
-  readonly #calls: CallServer<Frame>;
-  /** Entries that were asked to stop. */
-  readonly #stopped = new Set<Entry>();
-  readonly #startedAt = performance.now();
-  readonly #maxMemory: number;
+export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
   /** The process's last reported resource usage. */
   usage: ProcessUsage = { memory: 0, cpuSeconds: 0 };
-  /** Total number of requests sent to the process. */
-  taskCount = 0;
-  /**
-   * `#progressAt` is the `performance.now()` at which the process last received or finished work. `#seenAt`
-   * is the value that `#progressAt` had at the previous poll.
-   */
-  #progressAt = 0;
-  #seenAt = 0;
+  protected readonly packer = new TaskPacker<Frame>((frame) => frame, (frame) => frame);
+  protected readonly calls: CallServer<Frame>;
+  readonly #options: ProcessOptions;
+  readonly #child: Launched;
+  readonly #pipes: Pipes;
+  readonly #frames: PipedFrames;
+  readonly #ended: Promise<void>;
+  readonly #startedAt = performance.now();
+  readonly #maxMemory: number;
+  /** The `Stage` of the task in each slot. */
+  readonly #stages = new Uint8Array(SLOTS);
+  /** `performance.now()` when the task in each slot reached its stage; for `begun`, at the latest. */
+  readonly #times = new Float64Array(SLOTS);
   /** Number of batches that are still being written. */
   #piping = 0;
-  /** Whether the task loop is blocked: it has not yet skipped the requests that were taken back. */
-  #isBlocked = false;
-  /** Number of consecutive polls without progress. */
-  #silentPolls = 0;
-  /** Number of consecutive polls at which the process had no requests, but was still blocked. */
-  #unresponsivePolls = 0;
-  /** Number of polls before the process was ready. */
-  #startPolls = 0;
-  /** Kills the process if it does not answer a final withdrawal, or exit, in time. */
-  #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
+  /** Resident bytes if the process exceeded its memory limit; else 0. */
+  #tooManyBytes = 0;
+  #isEnded = false;
+  /** Kills the process if it does not exit in time after `close`. */
+  #killTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
   /** Starts the process. */
-  constructor(
-    number: number,
-    sandbox: Sandbox,
-    options: ProcessOptions,
-    listener: ProcessListener,
-    programs: Programs,
-  ) {
-    this.#tenancy = new Tenancy(programs);
-    this.number = number;
-    this.sandbox = sandbox;
-    this.#listener = listener;
-    this.#startProxy = options.startProxy;
-    this.#calls = new CallServer(
+  constructor(host: RunnerHost, options: ProcessOptions, sandbox: Sandbox) {
+    super(host, options, sandbox);
+    this.#options = options;
+    this.calls = new CallServer(
       { large: (frame) => frame, post: (part) => this.#pipes.write(encodeCallReply(part)) },
       options.callActor,
       sandbox.permissions,
     );
-    this.#keepsState = options.settings.keepsState;
-    this.#tasksPerThread = options.settings.tasksPerThread;
     this.#maxMemory = maxMemory(options.memoryBytes);
     this.#frames = new PipedFrames(keptBytesOf(options.memoryBytes));
     this.#child = launch(options, sandbox);
     this.#pipes = new Pipes(this.#child, {
       // Tasks can write to the same pipe, so every report is validated.
       read: (given) => this.#read(reportFrom(given)),
-      onUnreadable: (error) =>
-        this.kill(
-          `its process sent an unreadable report (${
-            String(error)
-          }): a task wrote to file descriptor 1, which ` +
-            `belongs to the worker. Use console.log or Deno.stdout`,
-        ),
-      onText: (bytes) => this.#isReady && writeAll(bytes), // output that bypasses the tasks' console
+      onUnreadable: (error) => {
+        this.reason ??= `its process sent an unreadable report (${String(error)}): a task wrote to file ` +
+          `descriptor 1, which belongs to the worker. Use console.log or Deno.stdout`;
+        this.terminate();
+      },
+      onText: (bytes) => this.runner.isReady && writeAll(bytes), // output that bypasses the tasks' console
     });
-    this.ended = this.#watch();
+    this.#ended = this.#pipes.ended.then((status) => this.#onEnd(status));
   }
 
   /** Id of the process. */
@@ -250,205 +98,87 @@ export class TaskProcess {
     return this.#child.pid;
   }
 
-  /** Number of assigned requests, excluding seceded ones. */
-  get load(): number {
-    return this.#entries.size - this.#seceded.size;
-  }
-
-  /** Whether the process has finished starting. */
-  get isReady(): boolean {
-    return this.#isReady;
-  }
-
-  /** Whether the process accepts requests, and has none. */
-  get isIdle(): boolean {
-    return this.isResting && this.#entries.size === 0;
-  }
-
-  /** Whether the process accepts requests, and has none except seceded ones. */
-  get isResting(): boolean {
-    return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.load === 0;
-  }
-
-  /** Whether the process must be replaced before another task runs. One that keeps state never is. */
-  get isSpent(): boolean {
-    return this.#tenancy.isSpent && !this.#keepsState;
-  }
-
-  /** Whether a task has opened a client. */
-  get hasHadClients(): boolean {
-    return this.#links !== undefined;
-  }
-
-  /** Whether the process can take another request, given a concurrency limit of `tasksPerThread`. */
-  canTake(tasksPerThread: number): boolean {
-    if (this.isSpent) return false;
-    // Send nothing while a crash suspect runs. It is blamed for a crash only if it ran alone, and the worker
-    // can't see which of a process's tasks have started.
-    if (this.#isBlocked || this.#suspect !== undefined) return false;
-    return this.isIdle || (this.load < tasksPerThread && !this.#isEnded && this.#endTimer === undefined);
-  }
-
-  /** Number of free slots. */
-  get room(): number {
-    return this.#freeSlots.length;
-  }
-
-  /** Sends requests to the process, at most {@linkcode room} of them. */
-  run(entries: readonly Entry[]): void {
-    if (entries.length === 0) return;
-    this.taskCount += entries.length;
-    const now = performance.now();
-    if (this.#entries.size === 0) this.#progressAt = now;
-    // Restart the count of polls without progress, so that the next poll takes these requests back if a
-    // seceded task is blocking the process.
-    if (this.#seceded.size > 0) this.#silentPolls = 0;
-    const slots: number[] = [];
-    for (let i = 0; i < entries.length; i++) { // hot: per task
-      const entry = entries[i] as Entry;
-      entry.process = this;
-      this.#tenancy.add(entry.request.program ?? NO_PROGRAM);
-      if (entry.isAlone) this.#suspect = entry;
-      entry.since = now;
-      entry.isPiped = entry.hasBegun = entry.hasSeceded = false;
-      entry.slot = this.#freeSlots.pop() as number;
-      this.#entries.set(entry.slot, entry);
-      slots.push(entry.slot);
-    }
+  run(tasks: readonly Task[]): void {
+    const slots = tasks.map(({ slot }) => slot);
+    this.#setStage(tasks, Stage.piping);
     this.#piping++;
-    const pieces = encodeRun(this.#packer.pack(entries, this.#tenancy.programs), slots, this.#frames);
-    this.#pipes.write(pieces, () => this.#onPiped(entries));
+    this.#pipes.write(encodeRun(this.packer.pack(tasks, this.tenancy.programs), slots, this.#frames), () => {
+      this.#piping--;
+      this.#setStage(tasks, Stage.piped);
+    });
   }
 
-  #onPiped(entries: readonly Entry[]): void {
-    this.#piping--;
+  #setStage(tasks: readonly Task[], stage: number): void {
     const now = performance.now();
-    for (let i = 0; i < entries.length; i++) { // hot: per task
-      const entry = entries[i] as Entry;
-      if (entry.process !== this) continue;
-      entry.isPiped = true;
-      entry.since = now;
+    for (let i = 0; i < tasks.length; i++) { // hot: per task
+      const { runner, slot } = tasks[i] as Task;
+      if (runner !== this.runner) continue;
+      this.#stages[slot] = stage;
+      this.#times[slot] = now;
     }
   }
 
   /**
-   * Estimates the seconds since a request started; undefined if it has not. The process reports no start
-   * times, but requests start in order, each when an earlier one ends or secedes.
+   * An estimate: the process reports no start times, but a task starts when an earlier one ends or secedes.
    */
-  runningFor(entry: Entry): number | undefined {
-    if (!entry.hasBegun) {
-      if (!this.#isReady) return undefined;
-      // a stuck process counts as running, so that time-outs apply
-      if (!entry.isPiped && !this.#pipes.isStuck) return undefined;
-      const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
-      if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
-      this.#noteBegun(entry, this.#progressAt);
+  runningFor(task: Task): number | undefined {
+    if (this.#stages[task.slot] !== Stage.begun) {
+      if (!this.runner.isReady) return undefined;
+      // A stuck process counts as running, so that time-outs apply.
+      if (this.#stages[task.slot] === Stage.piping && !this.#pipes.isStuck) return undefined;
+      const running = this.runner.tasks[Symbol.iterator]().filter((one) => !one.hasSeceded);
+      if (!running.take(this.#options.settings.tasksPerThread).some((one) => one === task)) return undefined;
+      this.#noteBegun(task.slot, this.runner.progressAt);
     }
-    return (performance.now() - entry.since) / 1000;
+    return (performance.now() - (this.#times[task.slot] ?? 0)) / 1000;
   }
 
-  #noteBegun(entry: Entry, time: number): void {
-    entry.hasBegun = true;
-    entry.since = Math.max(entry.since, time);
+  #noteBegun(slot: number, time: number): void {
+    this.#stages[slot] = Stage.begun;
+    this.#times[slot] = Math.max(this.#times[slot] ?? 0, time);
   }
 
-  /** Asks a running request to stop. */
-  stop(entry: Entry, reason: StopReason): void {
-    entry.stopReason = reason;
-    this.#stopped.add(entry);
-    this.#pipes.write(encodeStop(entry.slot, StopRequest[reason], this.#stopped.size));
-    this.#send({ op: "interrupt", slot: entry.slot });
+  hasFinished(): boolean {
+    return false;
   }
 
-  /**
-   * Asks the process to give back those of `entries` that have not started. If `isLate` is true, it also
-   * gives back those that have finished but whose outcomes are not yet reported.
-   */
-  takeBack(entries: Iterable<Entry>, isLate = false): void {
-    const asked = new Set(entries);
-    this.#asked.push(asked);
-    this.#pipes.write(encodeWithdraw(Array.from(asked, ({ slot }) => slot), isLate));
+  protected post(command: ControlCommand): void {
+    this.#pipes.write(encodeCommand(command));
   }
 
-  /**
-   * Called periodically: takes back queued requests if no task has finished since the last call. After
-   * `RERUN_POLLS` such calls, also takes back finished tasks whose outcomes are stuck behind a long task, if
-   * they can be rerun.
-   */
-  releaseWaiting(): void {
-    // Take nothing back if the process is still starting, is still receiving a batch, or has only ever had
-    // one task. No other task is delaying its requests then, so they would wait just as long in the next
-    // process, and might never run.
-    if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
-    const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
-    this.#seenAt = this.#progressAt;
-    this.#silentPolls = isSilent ? this.#silentPolls + 1 : 0;
-    const polls = this.#silentPolls / (this.#next?.backOff ?? 1);
-    const isFirst = polls === 1 && this.#entries.size > 1;
-    if (!isFirst && polls !== RERUN_POLLS) return;
-    this.takeBack(this.#entries.values(), polls === RERUN_POLLS && !this.#keepsState);
+  withdraw(slots: readonly number[], includesFinished: boolean): void {
+    this.#pipes.write(encodeWithdraw(slots, includesFinished));
   }
 
-  /** The oldest request that has not seceded. */
-  get #next(): Entry | undefined {
-    return this.#entries.values().find((entry) => !this.#seceded.has(entry));
+  interrupt({ slot, stopReason = "cancelled" }: Task, isDue: boolean): void {
+    if (isDue) return; // the process is killed instead
+    this.#pipes.write(encodeStop(slot, StopRequest[stopReason], this.runner.stopCount));
+    this.post({ op: "interrupt", slot });
   }
 
-  /**
-   * Called periodically: kills the process if it hangs at start-up, or if it stays blocked although it has no
-   * requests, which means that code left running by a task is blocking it.
-   */
-  killIfUnresponsive(): void {
-    if (!this.#isReady && ++this.#startPolls === START_POLLS) this.kill("its process hung during start-up");
-    this.#unresponsivePolls = this.isIdle && this.#isBlocked ? this.#unresponsivePolls + 1 : 0;
-    if (this.#unresponsivePolls !== UNRESPONSIVE_POLLS) return;
-    this.kill(
-      "its process is blocked and starts no task, perhaps because of a timer that a task left behind",
-    );
+  countStops(): void {
+    this.#pipes.write(encodeStop(-1, StopRequest.none, this.runner.stopCount));
   }
 
-  /** Forgets functions. Tasks that were handed over before still have them. */
-  forget(hashes: readonly FunctionHash[]): void {
-    this.#packer.forget(hashes);
-  }
-
-  /**
-   * Called periodically: notifies an idle process of forgotten functions and frames, as the next batch would.
-   */
-  syncForgotten(): void {
+  poll(): Observation {
+    const { watch, isBlocked, isIdle } = this.runner;
+    const isReceiving = this.#piping > 0;
     // Don't age cached frames during a long task, as the next task may need them.
-    if (this.#silentPolls === 0 && this.#piping === 0 && !this.#isBlocked) this.#frames.poll();
-    const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
-    if (this.isIdle && hasNews) this.#pipes.write(encodeRun(this.#packer.pack([]), [], this.#frames));
+    if (watch.silentPolls === 0 && !isReceiving && !isBlocked) this.#frames.poll();
+    // Tell an idle process of forgotten functions and frames, as the next batch would.
+    const hasNews = this.packer.hasForgotten || this.#frames.hasDropped;
+    if (isIdle && hasNews) this.#pipes.write(encodeRun(this.packer.pack([]), [], this.#frames));
+    return { isReceiving, usage: this.usage };
   }
 
-  collectGarbage(isTight: boolean): void {
-    this.#send({ op: "collect-garbage", isTight });
+  /** Kills the process at once, unless it may have spans to export. */
+  close(): void {
+    if (!isRegistered() || this.#isEnded || !this.runner.isReady) return this.terminate();
+    this.post({ op: "close" });
+    this.#killTimer ??= setTimeout(() => this.terminate(), EXPORT_MS);
   }
 
-  /**
-   * Takes back the requests that have not started, and then kills the process. `reason` is a clause for the
-   * error message.
-   */
-  end(reason?: string): void {
-    this.#reason ??= reason;
-    if (this.#endTimer !== undefined || this.#isEnded) return;
-    this.#endTimer = setTimeout(() => this.kill(), ANSWER_MS);
-    this.takeBack(this.#entries.values());
-  }
-
-  /** Stops a process whose tasks nobody waits for. Kills it at once, unless it may have spans to export. */
-  finish(): void {
-    if (!isRegistered() || this.#isEnded || !this.#isReady) return this.kill();
-    this.#send({ op: "close" });
-    clearTimeout(this.#endTimer);
-    this.#endTimer = setTimeout(() => this.kill(), EXPORT_MS);
-  }
-
-  /** Kills the process at once. */
-  kill(reason?: string): void {
-    this.#reason ??= reason;
-    clearTimeout(this.#endTimer);
+  terminate(): void {
     if (this.#isEnded) return;
     try {
       this.#child.kill("SIGKILL");
@@ -457,172 +187,97 @@ export class TaskProcess {
     }
   }
 
-  /** Removes and returns the requests of an exited process, in order. */
-  takeEntries(): Entry[] {
-    const entries = [...this.#entries.values()];
-    for (const entry of entries) {
-      entry.seconds = this.runningFor(entry) ?? 0;
-      entry.process = undefined;
-    }
-    this.#entries.clear();
-    this.#seceded.clear();
-    return entries;
+  shutDown(): Promise<void> {
+    this.close();
+    return this.#ended;
   }
 
-  #send(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): void {
-    this.#pipes.write(encodeCommand(command));
-  }
-
-  async #watch(): Promise<void> {
-    const { code, signal } = await this.#pipes.ended;
-    this.#isEnded = true;
-    this.#links?.close();
-    this.#calls.close();
-    this.#frames.close();
-    clearTimeout(this.#endTimer);
-    this.#listener.onEnd(this, {
-      code,
-      signal,
-      reason: this.#reason,
-      functionHash: this.#functionHash,
-      tooManyBytes: this.#tooManyBytes,
-      culprit: this.#culprit,
-      isLeftOver: this.#isLeftOver,
-      wasReady: this.#isReady,
-      stderrTail: this.#pipes.stderrTail,
-    });
-  }
-
-  /** Applies a report to this handle's state. Returns a function that notifies the listener. */
+  /** Validates a report, and returns a function that handles it. Throws if the report is forged. */
   #read(report: ProcessReport): () => void {
-    const listener = this.#listener;
+    if (report.op === "outcomes") {
+      const batch: Outcomes = { slots: [], outcomes: [] };
+      this.unpack(outcomesFrom(report.text), report.bytes, batch);
+      return () => this.send({ op: "outcomes", slots: batch.slots, outcomes: batch.outcomes });
+    }
+    if (report.op !== "calls" && report.op !== "calls-dropped") return () => this.#onReport(report);
+    this.calls.handle(report);
+    return () => {};
+  }
+
+  #onReport(report: Exclude<ProcessReport, { op: "outcomes" | "calls" | "calls-dropped" }>): void {
     switch (report.op) {
-      case "outcomes": {
-        const outcomes = this.#unpack(report.text, report.bytes);
-        return () => listener.onOutcomes(this, outcomes);
-      }
-      case "withdrawn": {
-        const released = this.#release(report.slots);
-        return () => {
-          if (this.#endTimer !== undefined) this.kill();
-          listener.onTakenBack(this, released);
-        };
-      }
+      case "withdrawn":
+        return this.send(report);
       case "usage": {
         const seconds = (performance.now() - this.#startedAt) / 1000;
         this.usage = plausibleUsage(report.usage, this.usage, this.#maxMemory, seconds);
-        return () => {};
+        return;
       }
-      case "log":
-        return () => listener.onLog(report.level, report.text, this.#entries.get(report.slot)?.request);
-      case "stacks": // only threads are profiled
-        return () => {};
-      case "stray":
-        return () => listener.onStray(this, report.text);
       case "secede": {
-        const entry = this.#entries.get(report.slot);
-        if (entry === undefined || this.#seceded.has(entry)) return () => {};
-        const seconds = this.runningFor(entry) ?? 0;
-        this.#seceded.add(entry);
-        if (entry === this.#suspect) this.#suspect = undefined;
-        entry.hasSeceded = true;
-        this.#progressAt = performance.now();
+        const task = this.runner.inSlot(report.slot);
         // The task has started, even if the outcomes of the tasks before it have not arrived yet.
-        if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt);
-        return () => listener.onSecede(this, entry.request, seconds);
+        if (task && this.runningFor(task) === undefined) this.#noteBegun(task.slot, performance.now());
+        return this.onReport(report);
       }
-      case "calls":
-      case "calls-dropped":
-        this.#calls.handle(report); // handled here, where errors are caught: a forged report may throw
-        return () => {};
-      case "link":
-        return () => this.#onLink(report.message);
       case "unusable":
-        this.#functionHash = report.functionHash;
-        return () => this.end(report.reason);
+        this.functionHash = report.functionHash;
+        this.reason ??= report.reason;
+        return this.send({ op: "unusable" });
       case "too-large":
-      case "exit":
-        this.#tooManyBytes = report.op === "exit" ? 0 : report.bytes;
-        this.#culprit = this.#entries.get(report.slot);
-        this.#isLeftOver = report.op === "exit" && this.#culprit === undefined;
-        return () => {};
+        this.#tooManyBytes = report.bytes;
+        this.culprit = this.runner.inSlot(report.slot);
+        return;
       case "ready":
-        this.#zeroAt = report.timeOrigin - timeOrigin();
-        this.#isReady = true;
-        this.#progressAt = performance.now(); // queued requests start now
-        return () => listener.onReady(this);
+        this.zeroAt = report.timeOrigin - timeOrigin();
+        return this.send({ op: "ready" });
+      case "stacks":
       case "out-of-memory":
-        return () => {}; // only threads report this; a process just crashes
+        return; // only threads report these
+      default:
+        return this.onReport(report);
     }
   }
 
-  /** Passes a message to the proxy for the connections of tasks' clients. */
-  #onLink(message: ProxyMessage): void {
-    const answer = (given: ProxyMessage) => this.#send({ op: "link", message: given });
-    this.#links ??= this.#startProxy?.(answer, this.sandbox);
-    if (this.#links !== undefined) return this.#links.handle(message);
-    if (message.kind === "open") answer({ kind: "end", id: message.id, error: NO_PROXY_ERROR });
+  #onEnd(status: Deno.CommandStatus): void {
+    this.#isEnded = true;
+    this.#frames.close();
+    clearTimeout(this.#killTimer);
+    // Asks for all tasks, because the estimates need the order of the tasks, which the exit removes.
+    const [seconds = 0] = Array.from(this.runner.tasks, (task) => this.runningFor(task));
+    const reason = this.reason ?? this.#describeEnd(status);
+    this.onExit({ reason, states: undefined, mayBeOlder: seconds <= ALREADY_DEAD_SECONDS });
   }
 
-  #unpack(text: string, bytes: PackedBytes): ExecutionOutcome[] {
-    this.#isBlocked = false;
-    const rows = outcomesFrom(text);
-    const zeroTime = timeOrigin() + this.#zeroAt;
-    const outcomes: ExecutionOutcome[] = [];
-    for (let i = 0; i < rows.length; i++) { // hot: per task
-      const row = rows[i] as typeof rows[number];
-      const slot = row[0];
-      const entry = this.#entries.get(slot);
-      if (entry === undefined) {
-        if (this.#unskipped.delete(slot)) this.#freeSlots.push(slot); // the request was taken back
-      } else if (row[1] === OutcomeKind.skipped) {
-        this.#skippedEarly.add(entry);
-      } else {
-        const { request } = entry;
-        outcomes.push(
-          entry.stopReason === "cancelled" // its result may be incomplete
-            ? { kind: "withdrawn", key: request.key, runId: request.runId }
-            : unpackOutcome(request, row, bytes, zeroTime, this.number),
-        );
-        this.#freeSlots.push(slot);
-        this.#forget(entry);
-      }
+  taskError(message: string): Error {
+    return new ProcessEndedError(message);
+  }
+
+  startError(reason: string): Error {
+    return new ProcessEndedError(`Cannot start a process for tasks: ${reason}`);
+  }
+
+  #describeEnd({ code, signal }: Deno.CommandStatus): string {
+    const { heapMib, memoryBytes } = this.#options;
+    const { stderrTail } = this.#pipes;
+    if (this.#tooManyBytes > 0) {
+      const [used, most] = [this.#tooManyBytes, memoryBytes].map(bytesText);
+      return `its process used ${used} of memory, but its limit is ${most}: raise the memory limit of the worker, ` +
+        `or let the task hold less data at a time`;
     }
-    return outcomes;
-  }
-
-  #forget(entry: Entry): void { // hot: per task
-    this.#entries.delete(entry.slot);
-    if (this.#seceded.size > 0) this.#seceded.delete(entry);
-    if (entry === this.#suspect) this.#suspect = undefined;
-    entry.process = undefined;
-    this.#progressAt = performance.now();
-    if (entry.stopReason === undefined || !this.#stopped.delete(entry)) return;
-    this.#pipes.write(encodeStop(-1, StopRequest.none, this.#stopped.size));
-  }
-
-  /**
-   * Forgets withdrawn requests, and returns them. Their slots become free once the task loop has skipped
-   * them.
-   */
-  #release(slots: readonly number[]): Entry[] {
-    const asked = this.#asked.shift();
-    const next = this.#next;
-    const released: Entry[] = [];
-    for (const slot of slots) {
-      const entry = this.#entries.get(slot);
-      if (entry === undefined || asked?.has(entry) !== true) continue;
-      if (this.#skippedEarly.delete(entry)) {
-        this.#freeSlots.push(slot);
-      } else {
-        this.#unskipped.add(slot);
-        this.#isBlocked = true;
-      }
-      this.#forget(entry);
-      if (entry === next) entry.backOff *= 2;
-      released.push(entry);
+    if (/out of memory|heap limit/i.test(stderrTail)) {
+      return `its process ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Hold less data at ` +
+        `a time, use typed arrays, which are outside the heap, or raise the limit with --thread-heap`;
     }
-    return released;
+    if (!this.runner.isReady) return `its process could not start: ${stderrTail.trim() || `code ${code}`}`;
+    if (signal === "SIGKILL") {
+      return `its process was killed (SIGKILL): perhaps the machine ran out of memory, or somebody killed it`;
+    }
+    if (signal !== null) return `its process was ended by ${signal}`;
+    const unstable = /Unstable API '([^']+)'/.exec(stderrTail)?.[1]; // Deno exits instead of throwing
+    if (unstable !== undefined) {
+      return `its process ended: a task used the unstable API "${unstable}", which is not enabled`;
+    }
+    return `its process ended (code ${code}): a task must not call Deno.exit, process.exit or close`;
   }
 }
 

@@ -5,8 +5,8 @@
  * they wait for other tasks. So they are restarted after the suspects, and fail only if they are present at
  * repeated crashes.
  *
- * The executor runs the first suspect in the replacement thread or process. No other task has run there, so a
- * second crash is conclusive.
+ * The supervisor runs the first suspect in the replacement thread or process. No other task has run there, so
+ * a second crash is conclusive.
  */
 
 import type { ExecutionRequest } from "../executor.ts";
@@ -76,14 +76,6 @@ export function blame<T extends Suspect>(
   if (begun.length === 1 && !mayBeOlder) return suspects;
   for (const task of suspects) task.isAlone = true;
   return [];
-}
-
-/** Returns the crash reason for a task's error. Adds a caveat if several actors shared the thread. */
-export function withActorCaveat(
-  reason: string,
-  { isIrreplaceable }: { readonly isIrreplaceable: boolean },
-): string {
-  return isIrreplaceable ? `${reason}. Several actors share it, so another actor may be the cause` : reason;
 }
 
 /**

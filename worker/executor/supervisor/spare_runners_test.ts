@@ -1,25 +1,25 @@
 import { assertEquals } from "@std/assert";
-import { SpareProcesses } from "./spare_runners.ts";
+import { SpareRunners } from "./spare_runners.ts";
 
 /** Adds processes of these sizes, one each second. Returns the sizes of those that are kept at `now`. */
 function kept(sizes: readonly number[], memoryLimit: number, now = 10_000): number[] {
-  const spares = new SpareProcesses(1, memoryLimit);
+  const spares = new SpareRunners(1, memoryLimit, 30_000);
   sizes.forEach((memory, i) => spares.add({ usage: { memory, cpuSeconds: 0 } }, 1000 * i));
   assertEquals(spares.takeSurplus(now).length + [...spares].length, sizes.length);
   return [...spares].map(({ usage }) => usage.memory);
 }
 
-Deno.test("SpareProcesses keeps the latest few, for a while", () => {
+Deno.test("SpareRunners keeps the latest few, for a while", () => {
   assertEquals(kept([1, 2, 3, 4, 5], 0), [3, 4, 5]);
   assertEquals(kept([1, 2, 3], 0, 31_500), [3]);
 });
 
-Deno.test("SpareProcesses keeps what fits into a part of the memory limit", () => {
+Deno.test("SpareRunners keeps what fits into a part of the memory limit", () => {
   assertEquals(kept([30, 40, 60, 101], 400), [40, 60]);
 });
 
-Deno.test("SpareProcesses drops a process that keeps using CPU", () => {
-  const [spares, process] = [new SpareProcesses(1, 0), { usage: { memory: 0, cpuSeconds: 5 } }];
+Deno.test("SpareRunners drops a process that keeps using CPU", () => {
+  const [spares, process] = [new SpareRunners(1, 0, 30_000), { usage: { memory: 0, cpuSeconds: 5 } }];
   spares.add(process, 0);
   assertEquals(spares.takeSurplus(100), []);
   process.usage.cpuSeconds++;

@@ -6,7 +6,8 @@ import { failure, Harness, success, waitForFile } from "../../../tests/support/w
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
 import { SLOTS } from "../channel/shared_task_status.ts";
-import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
+import { ThreadEndedError } from "./executor_thread.ts";
+import { ThreadExecutor } from "./thread_executor.ts";
 
 Deno.test("ThreadExecutor runs functions on values of every family", async () => {
   await using harness = await Harness.start();

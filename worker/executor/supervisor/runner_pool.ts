@@ -1,0 +1,229 @@
+/**
+ * The supervisor's runners: decides when one is started, replaced in good order, kept as a spare or closed.
+ */
+
+import type { Threads } from "../executor.ts";
+import type { Sandbox } from "../task_settings.ts";
+import type { Instruction } from "./events.ts";
+import { canStartTask, type RunnerLimits } from "./placement.ts";
+import { Runner } from "./records.ts";
+import { SpareRunners } from "./spare_runners.ts";
+
+/**
+ * Milliseconds for which an idle runner is kept after it was replaced. A thread is kept only so that the
+ * clients of its tasks can finish closing.
+ */
+const SPARE_MS = { thread: 1000, process: 30_000 } as const;
+/** Milliseconds after which an idle thread that was asked to exit counts as unresponsive. */
+const CLOSE_MS = 5000;
+/**
+ * Milliseconds after which spent runners are replaced, unless a task needs them sooner. A local cluster
+ * closes just after its program has left, and should not wait for threads to start.
+ */
+const REPLACE_MS = 100;
+/** Number of consecutive start-up failures after which a runner is not replaced. */
+const START_FAILURES_MAX = 3;
+/** Milliseconds after such failures until a queued task causes another attempt, unless no runner is left. */
+const RESTART_MS = 1000;
+
+/** Options of a supervisor. */
+export interface PoolOptions extends RunnerLimits {
+  /** What the runners are. A thread shares memory with the worker, and only a process can be killed. */
+  readonly kind: "thread" | "process";
+  /** Number of runners. */
+  readonly nthreads: number;
+  /** Number of tasks that a runner can hold. */
+  readonly slots: number;
+  /** The worker's memory limit in bytes, which bounds the spare processes; 0 for none. */
+  readonly memoryBytes: number;
+}
+
+/** The runners of one executor. Times are in milliseconds. */
+export class RunnerPool {
+  /** The pool proper: the runners that are active, or stopping in place. The latest replacement is last. */
+  readonly members: Runner[] = [];
+  /** All runners that have not exited. */
+  readonly all = new Set<Runner>();
+  /** When the spent members are replaced. */
+  replaceAt = Infinity;
+  readonly #options: PoolOptions;
+  readonly #emit: (instruction: Instruction) => void;
+  readonly #spares: SpareRunners<Runner>;
+  /** Number of consecutive start-up failures, by sandbox. */
+  readonly #startFailures = new Map<Sandbox | undefined, number>();
+  /** When runners that could not start may be tried again; Infinity if none is missing. */
+  #restartAt = Infinity;
+  /** The next warning is logged when there are this many retired processes per thread. */
+  #manyRetired = 8;
+
+  constructor(options: PoolOptions, emit: (instruction: Instruction) => void) {
+    this.#options = options;
+    this.#emit = emit;
+    this.#spares = new SpareRunners(options.nthreads, options.memoryBytes, SPARE_MS[options.kind]);
+  }
+
+  /** Returns the capacity. A lost thread is not replaced, as it still uses a core, but one always remains. */
+  capacity(now: number): Threads {
+    const lost = new Map<string, number>();
+    let lostCount = 0;
+    for (const { phase, abandonment } of this.all) {
+      if (phase !== "lost" || abandonment === undefined) continue;
+      lost.set(abandonment.key, (now - abandonment.dueAt) / 1000);
+      lostCount++;
+    }
+    return { nthreads: Math.max(this.#options.nthreads - lostCount, 1), lost, lostCount };
+  }
+
+  /** Starts runners until the pool has its capacity. */
+  fill(now: number): void {
+    this.#restartAt = Infinity;
+    const { nthreads } = this.capacity(now);
+    for (let number = 1; this.members.length < nthreads; number++) {
+      if (!this.members.some((one) => one.number === number)) this.members.push(this.#start(number));
+    }
+  }
+
+  /** Tries again to start the runners that could not start, in case the cause has been fixed. */
+  restartIfDue(now: number): void {
+    if (now >= this.#restartAt || this.members.length === 0) this.fill(now);
+  }
+
+  #start(number: number, sandbox?: Sandbox): Runner {
+    const runner = new Runner(number, sandbox, this.#options.slots);
+    this.all.add(runner);
+    this.#emit({ op: "start", runner });
+    return runner;
+  }
+
+  /** Records that a runner has finished starting. */
+  noteReady(runner: Runner, now: number): void {
+    runner.isReady = true;
+    runner.progressAt = now;
+    runner.watch.stuckPolls = 0;
+    this.#startFailures.delete(runner.sandbox);
+    if (this.members.every((one) => one.isReady)) this.#emit({ op: "started" });
+  }
+
+  /** Forgets a runner that has exited. Returns whether it was a member. */
+  forget(runner: Runner): boolean {
+    this.all.delete(runner);
+    return this.remove(runner);
+  }
+
+  /** Takes a runner out of the pool. Returns whether it was a member. */
+  remove(runner: Runner): boolean {
+    const index = this.members.indexOf(runner);
+    if (index >= 0) this.members.splice(index, 1);
+    this.#spares.delete(runner);
+    return index >= 0;
+  }
+
+  /** Replaces a member that was removed, if the capacity allows that. Returns the replacement. */
+  replace({ number, sandbox }: Runner, now: number): Runner | undefined {
+    if (this.members.length >= this.capacity(now).nthreads) return undefined;
+    this.members.push(this.#start(number, sandbox));
+    return this.members.at(-1);
+  }
+
+  /** Counts a start-up failure. Returns whether there were too many to try again now. */
+  countStartFailure({ sandbox }: Runner, now: number): boolean {
+    const count = (this.#startFailures.get(sandbox) ?? 0) + 1;
+    this.#startFailures.set(sandbox, count);
+    if (count < START_FAILURES_MAX) return false;
+    this.#startFailures.delete(sandbox);
+    this.#restartAt = now + RESTART_MS;
+    return true;
+  }
+
+  /** Whether a runner may run further tasks of a sandbox. */
+  #suits(runner: Runner, sandbox: Sandbox | undefined): boolean {
+    return runner.sandbox === sandbox && !runner.isSpent && runner.taskCount < this.#options.tasksPerRunner;
+  }
+
+  /** Whether a member is spent, and could otherwise start a task now. */
+  #isDue({ isSpent, isReady, phase, load }: Runner): boolean { // hot: per batch
+    return isSpent && isReady && phase === "active" && load < this.#options.tasksPerThread;
+  }
+
+  /** Sets `replaceAt` if a spent member could start a task. */
+  scheduleReplacement(now: number): void { // hot: per batch
+    for (let i = 0; i < this.members.length && this.replaceAt === Infinity; i++) {
+      if (this.#isDue(this.members[i] as Runner)) this.replaceAt = now + REPLACE_MS;
+    }
+  }
+
+  /** Replaces the spent members that could start a task. Returns whether there were any. */
+  replaceSpent(now: number): boolean {
+    this.replaceAt = Infinity;
+    const due = this.members.filter((one) => this.#isDue(one));
+    for (const runner of due) this.exchange(runner, runner.sandbox, now);
+    return due.length > 0;
+  }
+
+  /** Replaces the members that keep `count` tasks of `sandbox` waiting. Returns whether there were any. */
+  makeRoom(sandbox: Sandbox | undefined, count: number, now: number): boolean {
+    const starting = this.members.filter((one) => one.sandbox === sandbox && !one.isReady).length;
+    const unsuited = this.members.filter((one) => one.isResting && !this.#suits(one, sandbox))
+      .slice(0, Math.max(count - starting, 0));
+    for (const runner of unsuited) this.exchange(runner, sandbox, now);
+    return this.replaceSpent(now) || unsuited.length > 0;
+  }
+
+  /** Retires an active runner. A retired or spare runner for `sandbox` takes its place, or else a new one. */
+  exchange(runner: Runner, sandbox: Sandbox | undefined, now: number): void {
+    const { number } = runner;
+    const successor =
+      this.all.values().find((one) =>
+        one.phase !== "active" && one.number === number && this.#suits(one, sandbox) && canStartTask(one, 1)
+      ) ?? this.#start(number, sandbox);
+    this.#spares.delete(successor);
+    successor.phase = "active";
+    this.members[this.members.indexOf(runner)] = successor;
+    runner.phase = "retired";
+    this.releaseIfDone(runner, now);
+    if (this.#options.kind === "process") this.#warnIfManyRetired();
+  }
+
+  /** Retired processes hold seceded tasks. Limiting their number could cause a deadlock. */
+  #warnIfManyRetired(): void {
+    const count = [...this.all].filter(({ phase }) => phase === "retired").length;
+    if (count < this.#manyRetired * this.#options.nthreads) return;
+    this.#manyRetired *= 2;
+    const text =
+      `${count} extra processes hold seceded tasks, and each uses 50 MB or more. Let fewer tasks ` +
+      "wait at a time, or raise --tasks-per-process";
+    this.#emit({ op: "log", level: "warning", text });
+  }
+
+  /** If a runner has no tasks: replaces it if it may run no more, or else keeps or closes a replaced one. */
+  releaseIfDone(runner: Runner, now: number): void { // hot: per batch
+    if (runner.tasks.size > 0 || !runner.isWorking) return;
+    const { phase, taskCount } = runner;
+    const isUsedUp = taskCount >= this.#options.tasksPerRunner;
+    if (phase === "active") {
+      if (isUsedUp && runner.isReady) this.exchange(runner, runner.sandbox, now); // before a task needs it
+    } else if (isUsedUp || taskCount === 0 || (runner.isSpent && !runner.hasHadClients)) {
+      this.#close(runner, now);
+    } else if (phase === "retired") {
+      runner.phase = "spare";
+      this.#spares.add(runner, now);
+    }
+  }
+
+  /** Closes the spare runners that are too old, too many or too large. */
+  closeSurplus(now: number): void {
+    for (const runner of this.#spares.takeSurplus(now)) this.#close(runner, now);
+  }
+
+  #close(runner: Runner, now: number): void {
+    this.setExiting(runner, "closing", this.#options.kind === "thread" ? now + CLOSE_MS : Infinity);
+    this.#emit({ op: "close", runner });
+  }
+
+  /** Records that a runner must exit by `deadline`. */
+  setExiting(runner: Runner, phase: "closing" | "stopping", deadline: number): void {
+    this.#spares.delete(runner);
+    runner.phase = phase;
+    runner.deadline = deadline;
+  }
+}

@@ -1,0 +1,469 @@
+/**
+ * The state machine of an executor: events and the time in, instructions out. It assigns tasks to runners,
+ * which are threads or processes, takes back tasks that have not started, replaces runners that crash or
+ * hang, and decides which tasks fail then.
+ *
+ * - Each task gets exactly one outcome.
+ * - A task is sent again only if its runner gave it back, exited or was lost.
+ * - With `keepsState`, a task that may have started is never sent again.
+ */
+
+import { unreachable } from "../../../internal/assert.ts";
+import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { SlotState } from "../channel/shared_task_status.ts";
+import type { ExecutionOutcome, StopReason } from "../executor.ts";
+import type { Sandbox } from "../task_settings.ts";
+import { blame, secededLast } from "./crash_attribution.ts";
+import type { Exit, Instruction, Observation, Outcomes, RunnerEvent, SupervisorEvent } from "./events.ts";
+import { placeOnProcesses, placeOnThreads, tasksToSteal, weightOf } from "./placement.ts";
+import type { Runner, Task } from "./records.ts";
+import { type PoolOptions, RunnerPool } from "./runner_pool.ts";
+import { BLOCKED, faultOfProcess, pollThread, stalledTasks } from "./watchdog.ts";
+
+/**
+ * Milliseconds that a stopping runner gets. A thread then counts as lost, although it may still exit. A
+ * process is then killed even if it has not given back its queued tasks, which means that it is suspended.
+ */
+const STOP_MS = 500;
+
+/** Options of a {@linkcode Supervisor}. */
+export interface SupervisorOptions extends PoolOptions {
+  /** Whether tasks depend on state left by earlier ones, so that none may run twice. */
+  readonly keepsState: boolean;
+}
+
+/** Supervises the runners of one executor. Times are in milliseconds. */
+export class Supervisor {
+  readonly #options: SupervisorOptions;
+  readonly #pool: RunnerPool;
+  /** The tasks that have no outcome yet. */
+  readonly #tasks = new KeyTable<Key, Task>();
+  /** The tasks that have no runner, in one non-empty FIFO queue per sandbox. */
+  readonly #queues = new Map<Sandbox | undefined, Task[]>();
+  readonly #suspended = new Set<Sandbox | undefined>();
+  #instructions: Instruction[] = [];
+  #now = 0;
+
+  /** Creates a supervisor that has no runners until the event `start`. */
+  constructor(options: SupervisorOptions) {
+    this.#options = options;
+    this.#pool = new RunnerPool(options, (instruction) => this.#emit(instruction));
+  }
+
+  /** When the event `deadline` is due; Infinity for never. */
+  get deadline(): number { // hot: per batch
+    let earliest = this.#pool.replaceAt;
+    for (const { deadline } of this.#pool.all) if (deadline < earliest) earliest = deadline;
+    return earliest;
+  }
+
+  /** The runners of the pool. */
+  get runners(): readonly Runner[] {
+    return this.#pool.members;
+  }
+
+  /** Returns the task with this key, if it has no outcome yet. */
+  task(key: Key): Task | undefined {
+    return this.#tasks.get(key);
+  }
+
+  /** Whether a sandbox has queued tasks or runners. */
+  isInUse(sandbox: Sandbox): boolean {
+    return this.#queues.has(sandbox) || this.#pool.all.values().some((one) => one.sandbox === sandbox);
+  }
+
+  /** Handles an event. Returns the instructions to carry out, in order. */
+  handle(event: SupervisorEvent, now: number): readonly Instruction[] { // hot: per batch
+    this.#now = now;
+    this.#instructions = [];
+    this.#take(event);
+    this.#pool.scheduleReplacement(now);
+    return this.#instructions;
+  }
+
+  #emit(instruction: Instruction): void {
+    this.#instructions.push(instruction);
+  }
+
+  #take(event: SupervisorEvent): void {
+    switch (event.op) {
+      case "submit":
+        return this.#submit(event.tasks);
+      case "runner":
+        return this.#takeFrom(event.runner, event.event);
+      case "withdraw":
+        return this.#withdraw(event.keys);
+      case "interrupt":
+        return this.#interrupt(this.#tasks.get(event.key), event.reason, false);
+      case "abandon":
+        return this.#abandonTask(event.key, event.seconds);
+      case "suspend":
+        if (event.isSuspended) this.#suspended.add(event.sandbox);
+        else this.#suspended.delete(event.sandbox);
+        return this.#dispatch();
+      case "poll":
+        return this.#poll(event.observations);
+      case "deadline":
+        return this.#onDeadline();
+      case "start":
+        return this.#pool.fill(this.#now);
+      case "close":
+        for (const runner of this.#pool.all) this.#pool.forget(runner);
+        this.#queues.clear();
+        return this.#tasks.clear();
+      default:
+        unreachable(event);
+    }
+  }
+
+  #takeFrom(runner: Runner, event: RunnerEvent): void {
+    switch (event.op) {
+      case "outcomes":
+        return this.#onOutcomes(runner, event);
+      case "reported":
+        this.#dispatch();
+        return this.#stealFor(runner);
+      case "withdrawn":
+        return this.#onWithdrawn(runner, event.slots);
+      case "seceded":
+        return this.#onSeceded(runner, event.slot, event.seconds);
+      case "ready":
+        this.#pool.noteReady(runner, this.#now);
+        this.#dispatch();
+        return this.#stealFor(runner);
+      case "client-opened":
+        runner.hasHadClients = true;
+        return;
+      case "spent":
+        if (this.#options.keepsState) return;
+        runner.isSpent = true;
+        if (event.isUrgent && runner.phase === "active") {
+          this.#pool.exchange(runner, runner.sandbox, this.#now);
+        }
+        this.#pool.releaseIfDone(runner, this.#now);
+        return this.#dispatch();
+      case "unusable":
+        return runner.isWorking ? this.#stop(runner) : undefined;
+      case "exited":
+        return this.#onExited(runner, event);
+      default:
+        unreachable(event);
+    }
+  }
+
+  #submit(tasks: readonly Task[]): void {
+    let queue: Task[] = [];
+    for (let i = 0; i < tasks.length; i++) { // hot: per task
+      const task = tasks[i] as Task;
+      this.#tasks.set(task.request.key, task);
+      if (i === 0 || task.sandbox !== tasks[i - 1]?.sandbox) queue = this.#queueOf(task);
+      queue.push(task);
+    }
+    this.#dispatch();
+  }
+
+  #queueOf({ sandbox }: Task): Task[] {
+    let queue = this.#queues.get(sandbox);
+    if (queue === undefined) this.#queues.set(sandbox, queue = []);
+    return queue;
+  }
+
+  /** Sends queued tasks to runners. `replacement` has just replaced a runner that crashed. */
+  #dispatch(replacement?: Runner): void { // hot: per batch
+    if (this.#queues.size === 0) return;
+    this.#pool.restartIfDue(this.#now);
+    for (const [sandbox, queue] of [...this.#queues]) {
+      if (this.#suspended.has(sandbox)) continue;
+      this.#place(queue, replacement);
+      if (queue.length > 0 && this.#pool.makeRoom(sandbox, queue.length, this.#now)) this.#place(queue);
+      this.#queues.delete(sandbox);
+      if (queue.length > 0) this.#queues.set(sandbox, queue); // re-inserted last, for round-robin order
+    }
+  }
+
+  #place(queue: Task[], replacement?: Runner): void { // hot: per batch
+    const { members } = this.#pool;
+    if (this.#options.kind === "thread") placeOnThreads(members, queue, this.#now, replacement);
+    else placeOnProcesses(members, queue, this.#now, this.#options);
+    for (const runner of members) {
+      if (runner.unsent.length === 0) continue;
+      this.#emit({ op: "run", runner, tasks: runner.unsent });
+      runner.unsent = [];
+    }
+  }
+
+  /** Takes back tasks for a thread that is idle. They are placed again when their thread has answered. */
+  #stealFor(runner: Runner | undefined): void { // hot: per batch
+    if (this.#options.kind !== "thread" || runner === undefined || !isFree(runner)) return;
+    const tasks = tasksToSteal(this.#pool.members);
+    if (tasks[0]?.runner !== undefined) this.#askBack(tasks[0].runner, tasks);
+  }
+
+  #onOutcomes(runner: Runner, { slots, outcomes }: Outcomes): void {
+    const { stopCount } = runner;
+    const ended: ExecutionOutcome[] = [];
+    runner.isBlocked = runner.isOccupied = false;
+    for (let i = 0; i < slots.length; i++) { // hot: per task
+      const outcome = outcomes[i];
+      const task = runner.finish(slots[i] as number, outcome === undefined, this.#now);
+      if (task === undefined || outcome === undefined) continue;
+      const { key, runId } = task.request;
+      this.#tasks.delete(key);
+      // The result of a cancelled task may be incomplete.
+      ended.push(task.stopReason === "cancelled" ? { kind: "withdrawn", key, runId } : outcome);
+    }
+    if (runner.stopCount < stopCount) this.#emit({ op: "count-stops", runner });
+    this.#pool.releaseIfDone(runner, this.#now);
+    this.#emit({ op: "report", runner, outcomes: ended });
+  }
+
+  #onSeceded(runner: Runner, slot: number, seconds: number): void {
+    const task = runner.inSlot(slot);
+    if (task === undefined || task.hasSeceded) return;
+    task.hasSeceded = true;
+    runner.secededCount++;
+    runner.isOccupied = false;
+    runner.progressAt = this.#now;
+    if (task === runner.suspect) runner.suspect = undefined;
+    this.#emit({ op: "report-secession", runner, key: task.request.key, seconds });
+  }
+
+  /** Forgets a task, and emits its outcome. */
+  #end(instruction: Extract<Instruction, { op: `report-${string}`; task: Task }>): void {
+    this.#tasks.delete(instruction.task.request.key);
+    this.#emit(instruction);
+  }
+
+  #withdraw(keys: readonly Key[]): void {
+    const tasks = new Set(keys.flatMap((key) => this.#tasks.get(key) ?? []));
+    for (const task of tasks) task.isWithdrawn = true;
+    for (const [runner, some] of Map.groupBy(tasks, (task) => task.runner)) {
+      if (runner !== undefined) {
+        this.#askBack(runner, some);
+        continue;
+      }
+      for (const task of some) this.#end({ op: "report-withdrawn", task });
+      for (const [sandbox, queue] of this.#queues) {
+        const left = queue.filter((task) => !task.isWithdrawn);
+        if (left.length > 0) this.#queues.set(sandbox, left);
+        else this.#queues.delete(sandbox);
+      }
+    }
+  }
+
+  #askBack(runner: Runner, tasks: readonly Task[], includesFinished = false): void {
+    runner.withdrawals.push(new Set(tasks));
+    this.#emit({ op: "withdraw", runner, slots: tasks.map(({ slot }) => slot), includesFinished });
+  }
+
+  #onWithdrawn(runner: Runner, slots: readonly number[]): void {
+    const { stopCount } = runner;
+    const tasks = runner.takeBack(slots, this.#now);
+    if (runner.stopCount < stopCount) this.#emit({ op: "count-stops", runner });
+    if (runner.phase === "stopping" && runner.withdrawals.length === 0) {
+      this.#emit({ op: "terminate", runner });
+    }
+    if (tasks.length === 0) return;
+    this.#requeue(tasks);
+    this.#pool.releaseIfDone(runner, this.#now);
+    this.#dispatch();
+    this.#stealFor(this.#pool.members.find(isFree));
+  }
+
+  /** Puts the tasks of one runner at the head of their queue, except for those that were withdrawn. */
+  #requeue(tasks: readonly Task[]): void {
+    for (const task of tasks) if (task.isWithdrawn) this.#end({ op: "report-withdrawn", task });
+    const wanted = tasks.filter((task) => !task.isWithdrawn);
+    if (wanted[0] !== undefined) this.#queues.set(wanted[0].sandbox, wanted.concat(this.#queueOf(wanted[0])));
+  }
+
+  #interrupt(task: Task | undefined, reason: StopReason, isDue: boolean): void {
+    if (task?.runner === undefined) return;
+    if (task.stopReason === undefined) task.runner.stopCount++;
+    task.stopReason = reason;
+    task.isWithdrawn = true;
+    this.#emit({ op: "interrupt", runner: task.runner, task, isDue });
+  }
+
+  #abandonTask(key: Key, seconds: number): void {
+    const task = this.#tasks.get(key);
+    if (task?.runner === undefined) return;
+    const { runner } = task;
+    this.#interrupt(task, task.stopReason ?? "cancelled", true);
+    if (!runner.isWorking) return;
+    const what = task.stopReason === "timeout" ? "timed out" : "was cancelled";
+    const action = this.#options.kind === "thread" ? "replacing thread" : "ending process";
+    this.#log(
+      "warning",
+      `Task "${key}" ${what} ${seconds.toFixed(1)} s ago and still runs: ${action} ${runner.number}`,
+    );
+    runner.abandonment = { cause: `task "${key}"`, key, dueAt: this.#now - seconds * 1000, at: this.#now };
+    this.#stop(runner);
+  }
+
+  #abandonUnresponsive(thread: Runner): void {
+    this.#log("warning", `Thread ${thread.number} ${BLOCKED}: replacing it`);
+    const [dueAt, at] = [this.#now, this.#now];
+    thread.abandonment = { cause: "code left by a task", key: "(left behind by a task)", dueAt, at };
+    this.#stop(thread);
+  }
+
+  /** Takes back the tasks that a runner has not started, and then terminates it. */
+  #stop(runner: Runner): void {
+    this.#pool.setExiting(runner, "stopping", this.#now + STOP_MS);
+    if (runner.tasks.size > 0) this.#askBack(runner, [...runner.tasks]);
+    else this.#emit({ op: "terminate", runner });
+  }
+
+  #poll(observations: ReadonlyMap<Runner, Observation>): void {
+    for (const [runner, observation] of observations) {
+      runner.usage = observation.usage ?? runner.usage;
+      if (this.#options.kind === "thread") this.#pollThread(runner, observation);
+      else this.#pollProcess(runner, observation);
+    }
+    this.#pool.closeSurplus(this.#now);
+    this.#stealFor(this.#pool.members.find(isFree));
+  }
+
+  #pollThread(thread: Runner, observation: Observation): void {
+    const stuck = pollThread(thread, observation);
+    if (stuck === "unresponsive") return this.#abandonUnresponsive(thread);
+    // A thread that keeps state has sent each outcome before it started the next task.
+    if (stuck.length === 0 || this.#options.keepsState) return;
+    for (const task of stuck) task.isWithdrawn = true;
+    this.#askBack(thread, stuck, true);
+  }
+
+  #pollProcess(runner: Runner, observation: Observation): void {
+    runner.fault = faultOfProcess(runner);
+    if (runner.fault !== undefined) return this.#stop(runner);
+    const stalled = stalledTasks(runner, observation);
+    if (stalled === "none") return;
+    this.#askBack(runner, [...runner.tasks], stalled === "finished" && !this.#options.keepsState);
+  }
+
+  #onDeadline(): void {
+    if (this.#pool.replaceAt <= this.#now) this.#pool.replaceSpent(this.#now);
+    this.#dispatch();
+    for (const runner of [...this.#pool.all]) {
+      if (runner.deadline > this.#now) continue;
+      runner.deadline = Infinity;
+      if (runner.phase === "closing") this.#abandonUnresponsive(runner);
+      else if (this.#options.kind === "thread") this.#onLost(runner);
+      else this.#emit({ op: "terminate", runner });
+    }
+  }
+
+  /** Gives up a thread that does not exit. The executor continues with one thread fewer. */
+  #onLost(thread: Runner): void {
+    thread.phase = "lost";
+    this.#emit({ op: "disconnect", runner: thread });
+    this.#log(
+      "error",
+      `Thread ${thread.number} did not exit: ${thread.abandonment?.cause} is in a synchronous call, which Deno ` +
+        `can't stop. It keeps a core busy until the call returns. This worker has ` +
+        `${this.#pool.capacity(this.#now).nthreads} of ${this.#options.nthreads} threads now`,
+    );
+    this.#replaceAbandoned(thread, this.#pool.remove(thread));
+  }
+
+  /** Replaces an abandoned runner that has exited or is lost. Its other tasks are innocent, and run again. */
+  #replaceAbandoned(runner: Runner, wasMember: boolean): void {
+    const reason =
+      `its ${this.#options.kind} was replaced, because ${runner.abandonment?.cause} did not stop`;
+    this.#settle(runner, this.#options.keepsState ? [...runner.tasks] : [], reason);
+    if (wasMember) this.#pool.replace(runner, this.#now);
+    this.#pool.fill(this.#now); // a lost thread that has exited frees its core
+    this.#dispatch();
+    this.#emit({ op: "report-capacity", threads: this.#pool.capacity(this.#now) });
+  }
+
+  #onExited(runner: Runner, exit: Exit): void {
+    const { phase, abandonment, number } = runner;
+    if (phase === "lost" && abandonment !== undefined) {
+      const seconds = ((this.#now - abandonment.at) / 1000).toFixed(1);
+      this.#log(
+        "info",
+        `Thread ${number} has ended after all, ${seconds} s after ${abandonment.cause} was abandoned`,
+      );
+    }
+    const wasMember = this.#pool.forget(runner);
+    if (abandonment !== undefined) return this.#replaceAbandoned(runner, wasMember);
+    if (phase === "closing") return;
+    const reason = runner.fault ?? exit.reason;
+    const guilty = this.#blame(runner, exit);
+    const name = this.#options.kind === "thread" ? "Executor thread" : "Process";
+    const during = guilty[0] === undefined ? "" : ` while running task "${guilty[0].request.key}"`;
+    const text = `${name} ${number} ended${during}, and is replaced: ${reason}`;
+    this.#emit({ op: "log", level: "warning", text, functionHash: exit.functionHash });
+    this.#settle(runner, guilty, reason);
+    if (!wasMember) this.#dispatch();
+    else if (!runner.isReady && this.#pool.countStartFailure(runner, this.#now)) this.#giveUp(runner, reason);
+    else this.#dispatch(this.#pool.replace(runner, this.#now));
+  }
+
+  /** Returns the tasks that fail because their runner crashed. */
+  #blame(runner: Runner, { states, culprit, functionHash, mayBeOlder }: Exit): readonly Task[] {
+    if (!runner.isReady) return []; // the tasks wait for the next runner
+    const { keepsState } = this.#options;
+    // A task that finished without a report runs again, as in Dask when a worker is lost. But it may crash
+    // its runner just after finishing, on every run. So the second time, it counts as running.
+    const running = [...runner.tasks].filter((task) => {
+      const state = states?.[task.slot] ?? SlotState.begun;
+      return state === SlotState.begun ||
+        (state === SlotState.finished && (keepsState || ++task.lostOutcomes > 1));
+    });
+    if (keepsState) return running;
+    if (culprit !== undefined && running.includes(culprit)) return [culprit];
+    return blame(
+      running,
+      { functionHash, mayBeOlder: mayBeOlder || culprit !== undefined },
+      this.#tasks.values(),
+    );
+  }
+
+  /** Ends or requeues each task of a runner that has exited or is lost. */
+  #settle(runner: Runner, guilty: readonly Task[], reason: string): void {
+    const failing = new Set(guilty);
+    const others: Task[] = [];
+    for (const task of secededLast([...runner.tasks])) {
+      runner.remove(task, this.#now);
+      if (task.stopReason === "timeout") this.#end({ op: "report-timeout", runner, task });
+      else if (task.stopReason === undefined && failing.has(task)) {
+        this.#end({ op: "report-crash", runner, task, reason });
+      } else others.push(task);
+    }
+    this.#requeue(others);
+  }
+
+  /** Handles a runner that repeatedly could not start: its queued tasks fail, unless others can run them. */
+  #giveUp(runner: Runner, reason: string): void {
+    const { sandbox } = runner;
+    const { members } = this.#pool;
+    this.#emit({ op: "start-failed", runner, reason });
+    if (sandbox !== undefined) this.#pool.fill(this.#now); // the default sandbox may work
+    const isHopeless = sandbox !== undefined || !members.some((one) => one.sandbox === undefined);
+    for (const [other, queue] of this.#queues) {
+      if (members.length > 0 && !(other === sandbox && isHopeless)) continue;
+      for (const task of queue) this.#end({ op: "report-crash", runner, task, reason });
+      this.#queues.delete(other);
+    }
+    this.#dispatch();
+    if (members.length > 0) return;
+    this.#emit({
+      op: "report-capacity",
+      threads: this.#pool.capacity(this.#now),
+      failed: { runner, reason },
+    });
+  }
+
+  #log(level: "info" | "warning" | "error", text: string): void {
+    this.#emit({ op: "log", level, text });
+  }
+}
+
+/** Whether a thread has nothing to do, and takes tasks. */
+function isFree(thread: Runner): boolean { // hot: per batch
+  return thread.phase === "active" && thread.room > 0 && weightOf(thread) === 0;
+}
