@@ -24,6 +24,9 @@ const NPM_MODULES: Readonly<Record<string, string>> = {
   "udsv": "dist/uDSV.mjs",
 };
 
+/** The declarations of the bundled packages that the package's own declarations import. */
+const NPM_DECLARATIONS: Readonly<Record<string, string>> = { "acorn": "dist/acorn.d.mts" };
+
 /** Returns the files of `dist/` by their paths. */
 async function distFiles(): Promise<Map<string, string>> {
   const packages = await checkoutPackages();
@@ -67,13 +70,15 @@ async function distFiles(): Promise<Map<string, string>> {
   };
   /** Copies a module of an npm package, and those that it imports. */
   const addNpmModule = async (specifier: string): Promise<void> => {
-    const { name, version } = parseSpecifier(specifier) ?? {};
+    const { name = "", version } = parseSpecifier(specifier) ?? {};
     const folder = `vendor/${name}@${version}`;
     const main = mainModules.get(`${name}@${version}`) ?? await mainModuleOf(specifier);
     // All these packages have their main module in a folder below their root.
     const read = (path: string) => Deno.readTextFile(new URL(`../${posix.relative(folder, path)}`, main));
     const { dependencies = {} } = JSON.parse(await read(`${folder}/package.json`));
-    dist.set(`${folder}/LICENSE`, await read(`${folder}/LICENSE`));
+    for (const file of ["LICENSE", NPM_DECLARATIONS[name]]) {
+      if (file !== undefined) dist.set(`${folder}/${file}`, await read(`${folder}/${file}`));
+    }
     const paths = new Set([locate(specifier)]);
     for (const path of paths) {
       const source = replaceSpecifiers(await read(path), (imported) => {
