@@ -75,7 +75,7 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
     string: named(({ type }) => type === "string"),
     boolean: named(({ type }) => type === "boolean"),
     negatable: named(({ type, refused }) => type === "boolean" || refused !== undefined),
-    collect: Object.keys(flags),
+    collect: Object.keys(flags), // or a switch that is not given would be false
     unknown(arg, key) {
       if (key !== undefined) throw new UsageError(unknownFlag(arg.replace(/=.*/s, ""), flags));
       before.push(arg); // `parseArgs` would turn some into numbers
@@ -88,13 +88,8 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
   for (const [name, flag] of Object.entries(flags)) {
     const values = [parsed[name]].flat() as (string | boolean)[];
     const last = values.at(-1);
-    if (last === undefined) continue;
-    // `--no-flag` is not collected, but replaces the earlier values.
-    const isRepeated = values.length > 1 || (own.includes(`--${name}`) && own.includes(`--no-${name}`));
-    if (flag.refused !== undefined) {
-      if (last !== false || isRepeated) throw new UsageError(`--${name} can't be used: ${flag.refused}`);
-    } else if (flag.isList === true) lists[name] = values as string[];
-    else if (isRepeated && flag.isOverridable !== true) throw new UsageError(`--${name} is given twice`);
+    if (last === undefined || flag.refused !== undefined) continue;
+    if (flag.isList === true) lists[name] = values as string[];
     else if (typeof last === "boolean") on[name] = last;
     else text[name] = last;
   }
@@ -103,22 +98,32 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
 }
 
 /**
- * Turns `--name value` into `--name=value`, and checks the value. Otherwise `parseArgs` would take `-1` for a
- * flag, a missing value for an empty one, and `--switch=off` for true.
+ * Checks each known flag, and turns it into `--name=value`. Otherwise `parseArgs` would take `-1` for a flag,
+ * a missing value for an empty one, `--switch=off` for true, and `--switch false` for `--no-switch`.
  */
 function withAttachedValues(args: readonly string[], flags: Flags): string[] {
   const result: string[] = [];
+  const seen = new Set<string>();
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] as string;
     const [, no = "", name = "", attached] = /^--(no-)?([^=]+)(?:=(.*))?$/s.exec(arg) ?? [];
     const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
-    if (flag?.type === "string" && no === "") {
+    if (flag === undefined) {
+      result.push(arg);
+      continue;
+    }
+    const mayRepeat = flag.isList === true || flag.isOverridable === true;
+    if (seen.has(name) && !mayRepeat) throw new UsageError(`--${name} is given twice`);
+    seen.add(name);
+    if (flag.type === "string" && no === "") {
       const value = attached ?? args[++i];
       checkValue(`--${name}`, value, attached !== undefined, flag);
       if (value !== "" && flag.refused === undefined) result.push(`--${name}=${value}`);
-    } else if (flag !== undefined && attached !== undefined) {
+    } else if (attached !== undefined) {
       throw new UsageError(`--${no}${name} takes no value, got "${attached}"`);
-    } else result.push(arg);
+    } else if (no === "" && flag.refused !== undefined) {
+      throw new UsageError(`--${name} can't be used: ${flag.refused}`);
+    } else result.push(no === "" ? `--${name}=true` : arg);
   }
   return result;
 }

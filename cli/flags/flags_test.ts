@@ -54,6 +54,16 @@ Deno.test("parseFlags keeps arguments that look like numbers, and takes the last
   assertEquals(parseFlags(["--no-on", "--on"], flags).on, { on: true });
 });
 
+Deno.test("parseFlags never takes the argument after a switch for its value", () => {
+  const { on, positional } = parseFlags(["--dashboard", "false"], FLAGS);
+  assertEquals([on, positional], [{ dashboard: true }, ["false"]]);
+});
+
+Deno.test("parseFlags refuses a repeated flag, even if one value is empty", () => {
+  const flags = { host: { type: "string", mayBeEmpty: true, help: "" } } as const;
+  assertThrows(() => parseFlags(["--host=a", "--host="], flags), UsageError, "--host is given twice");
+});
+
 Deno.test("parseFlags leaves out what was not given", () => {
   const { text, on, positional } = parseFlags([], FLAGS);
   assertEquals([text, on, positional], [{}, {}, []]);
