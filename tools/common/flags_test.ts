@@ -12,7 +12,7 @@ Deno.test("toolFlags prints help, and rejects unknown arguments with a one-line 
   const help = await simulate("--help");
   assertMatch(
     help.stdout,
-    /^Usage: deno run -A .*simulate_clusters\.ts \[OPTIONS\]\n[^]*--seed N +First seed/,
+    /^Usage: deno run -A .*simulate.clusters\.ts \[OPTIONS\]\n[^]*--seed N +First seed/,
   );
   const wrong = await simulate("--sed");
   assertEquals(wrong.stdout, "--sed is not a flag of this command; did you mean --seed?\n");
