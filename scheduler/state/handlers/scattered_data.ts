@@ -121,8 +121,10 @@ function holdersOf(
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
     if (!m.features.retirements.isDrained(ws) && (orders === undefined || !mayHaveFreed(ws, orders))) {
       found.push(ws);
-    } // The worker is not counted as a holder, but may still have the value, so tell it to free the value.
-    else if (isStray(m, ws, key)) freeValue(m, key, ws);
+    } else if (isStray(m, ws, key)) {
+      // The worker is not counted as a holder, but may still have the value, so tell it to free the value.
+      freeValue(m, key, ws);
+    }
   }
   return found;
 }
