@@ -14,9 +14,16 @@ export const files = {
   readText: (path: string, signal?: AbortSignal): Promise<string> =>
     fs().promises.readFile(path, { encoding: "utf8", signal }),
   readTextSync: (path: string): string => fs().readFileSync(path, "utf8"),
-  /** A new file gets mode 0600. */
-  writeText: (path: string, text: string): Promise<void> =>
-    fs().promises.writeFile(path, text, { mode: 0o600 }),
+  /** Writes a file with mode 0600, also if it exists. A device, such as `/dev/stdout`, keeps its mode. */
+  async writeText(path: string, text: string): Promise<void> {
+    const file = await fs().promises.open(path, "w", 0o600);
+    try {
+      if ((await file.stat()).isFile()) await file.chmod(0o600);
+      await file.writeFile(text);
+    } finally {
+      await file.close();
+    }
+  },
   readDirSync: (folder: string): string[] => fs().readdirSync(folder),
   stat: (path: string): Promise<Stats> => fs().promises.stat(path),
   statSync: (path: string): Stats => fs().statSync(path),
