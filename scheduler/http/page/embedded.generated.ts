@@ -3,6 +3,7 @@
 /** Content of `charts.js`. */
 export const CHARTS_JS: string = `/** The dashboard's uPlot charts: time series, and stacked bars per worker. */
 
+import { themed } from "./tools.js";
 
 /** @typedef {import("uplot")} Plot */
 /** @typedef {import("uplot").Options} Options */
@@ -170,6 +171,7 @@ export class Columns {
 /** Content of `graph.js`. */
 export const GRAPH_JS: string = `/** The graph view: draws tasks as nodes, each to the right of its dependencies. */
 
+import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskGraph} TaskGraph */
 
@@ -342,6 +344,22 @@ canvas.addEventListener("click", (event) => {
 /** Content of `overview.js`. */
 export const OVERVIEW_JS: string = `/** The overview page: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
+import { Columns, Line } from "./charts.js";
+import { taskCounts } from "./tables.js";
+import { addRuns, clearStream, drawStream } from "./task_stream.js";
+import {
+  bytes,
+  clockTime,
+  colourOf,
+  compareNames,
+  counted,
+  createElement,
+  number,
+  seconds,
+  select,
+  setText,
+  workerLabel,
+} from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
@@ -1274,6 +1292,11 @@ export const PAGE_HTML: string = `<!doctype html>
 /** Content of `page.js`. */
 export const PAGE_JS: string = `/** Entry point of the dashboard: routes between views, and subscribes to the scheduler's event stream. */
 
+import { showGraph } from "./graph.js";
+import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
+import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { setOpenRuns } from "./task_stream.js";
+import { clockTime, select, setText } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 
@@ -1432,6 +1455,18 @@ void route();
 /** Content of `tables.js`. */
 export const TABLES_JS: string = `/** The dashboard's table views: workers, task search, task details, logs, and connections. */
 
+import {
+  bytes,
+  clockTime,
+  compareNames,
+  counted,
+  createElement,
+  fetchJson,
+  number,
+  seconds,
+  select,
+  setText,
+} from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskList} TaskList */
@@ -1877,6 +1912,19 @@ function daysLeft(days) {
 /** Content of `task_stream.js`. */
 export const TASK_STREAM_JS: string = `/** The task stream panel: one lane per thread, and one block per task run. */
 
+import { axis, plot, SHOWN_SECONDS } from "./charts.js";
+import {
+  clockTime,
+  colourOf,
+  compareNames,
+  counted,
+  number,
+  seconds,
+  select,
+  setText,
+  themed,
+  workerLabel,
+} from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
