@@ -89,6 +89,8 @@ Deno.test("README.md's two machines run from a registry and an empty cache, and 
 
 /** Each of its roles is in another place: a process, a process under a nanny, this program's memory. */
 const everywhere = `
+import { Client, LocalCluster, Nanny, Scheduler } from "jsr:@dask/distributed";
+import { TestCluster } from "jsr:@dask/distributed/testing";
 const inc = (x: number) => x + 1;
 {
   await using cluster = await LocalCluster.start({ nWorkers: 1, processes: true });
@@ -208,6 +210,7 @@ Deno.test("The dashboard's page and all its assets load from a registry and an e
 
 /** Its tasks run in a thread, under a nanny, and in a process. */
 const offline = `
+import { LocalCluster, workerClient } from "jsr:@dask/distributed";
 for (const options of [{}, { processes: true }, { executor: "processes" }] as const) {
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, ...options });
   await using client = await cluster.connectClient();
