@@ -107,7 +107,8 @@ async function workerOf(
   future: Future<unknown>,
   wait: WaitOptions,
 ): Promise<Address | undefined> {
-  if (session.scheduler.isPython) { // Dask's scheduler does not reply to `client-desires-keys` for an unknown key
+  if (session.scheduler.isPython) {
+    // Dask's scheduler does not reply to `client-desires-keys` for an unknown key.
     const key = keyOfFuture(future);
     const holders = await session.scheduler.ask(
       SCHEDULER_OPERATIONS.who_has,

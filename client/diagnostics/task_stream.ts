@@ -71,7 +71,8 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
  */
 async function runsFrom(session: Session, first: number, options?: WaitOptions): Promise<readonly TaskRun[]> {
   const request = { start: null, stop: null, count: null, start_index: first };
-  if (session.scheduler.isPython) return await taskRuns(session, request, options); // Dask's scheduler has no paging
+  // Dask's scheduler has no paging.
+  if (session.scheduler.isPython) return await taskRuns(session, request, options);
   using deadline = session.lifecycle.deadline(options, "get_task_stream");
   const values = session.config.wholeNumber("distributed.comm.limits.message-values") ?? VALUES_MIN;
   const size = Math.floor(values / RUN_VALUES);

@@ -1,5 +1,6 @@
 /** Serializes a function or class as its source. The values of its outer variables are not part of that. */
 
+import type { AnyNode } from "acorn";
 import { programUrl } from "../../runtime/modules/local_files.ts";
 import { shortName } from "../../internal/short_names.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
@@ -11,7 +12,6 @@ import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { refuse } from "./function_refusals.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
-import type { AnyNode } from "acorn";
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";

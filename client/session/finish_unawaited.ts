@@ -65,7 +65,8 @@ async function waitForPending(session: Session, cancel: AbortSignal): Promise<vo
 /** Stops tracking the tasks that a dataset, queue or variable, or a client that read one, keeps alive. */
 async function leaveShared(session: Session, signal: AbortSignal): Promise<void> {
   let kept = session.tasks.unawaited.shared();
-  if (kept.length > 0 && !session.scheduler.isPython) { // Dask's scheduler can't tell: assume that all are kept
+  // Dask's scheduler can't tell: assume that all are kept.
+  if (kept.length > 0 && !session.scheduler.isPython) {
     const ask = (keys: readonly Key[]) =>
       session.scheduler.ask(
         SCHEDULER_OPERATIONS.wanted_by_others,

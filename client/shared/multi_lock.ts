@@ -72,7 +72,7 @@ export class MultiLock {
     const hasLocks = await orRelease(
       askWithTimeout(this.#host, acquire, request, options, what, SHORT_REPLY_GRACE_MS),
       release,
-    ).finally(() => this.#host.lifecycle.checkOpen()); // Throw if the client is closing: it can't keep the locks.
+    ).finally(() => this.#host.lifecycle.checkOpen()); // a closing client can't keep the locks
     if (!hasLocks) throw gaveUp(what, options);
     return holdLease(this.#host, { what: "the locks of a multi-lock", release });
   }

@@ -126,7 +126,7 @@ export class Semaphore {
     const grant = await orRelease(
       askWithTimeout(this.#host, acquire, { name, lease_id, ...!isPython && limits }, left(), this.#what),
       () => this.#host.scheduler.ask(release, { name, lease_id }, undefined, "release"),
-    ).finally(() => this.#host.lifecycle.checkOpen()); // Throw if the client is closing: it can't keep the lease.
+    ).finally(() => this.#host.lifecycle.checkOpen()); // a closing client can't keep the lease
     return grant === false
       ? undefined
       : this.#leaseOf(lease_id, grant === true ? limits.lease_timeout : grant);

@@ -349,7 +349,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
         `queue "${name}"`,
       ) as SharedRecord;
     } catch (error) {
-      // After an abort, `sayAhead` holds back the next `get` until the scheduler has ended the aborted one,
+      // After an abort, `sendAhead` holds back the next `get` until the scheduler has ended the aborted one,
       // which would otherwise take the next item.
       const method = options?.signal?.aborted === true ? "sendAhead" : "send";
       if (token !== undefined) {

@@ -3,6 +3,8 @@
  * ones or refuse. The source is the program's installed copy of a package, or else its lock file.
  */
 
+import { homedir } from "node:os";
+import { pathToFileURL } from "node:url";
 import {
   archiveOf,
   dependencyNames,
@@ -16,8 +18,6 @@ import {
 } from "../../../runtime/modules/installed_packages.ts";
 import { type Lock, locksFor } from "../../../runtime/modules/lock_file.ts";
 import { packageId, packageParts } from "../../../runtime/modules/package_versions.ts";
-import { homedir } from "node:os";
-import { pathToFileURL } from "node:url";
 import { foldersAbove, programUrl, readText } from "../../../runtime/modules/local_files.ts";
 import { HOME, runtime } from "../../../internal/js_runtime_compat.ts";
 
