@@ -31,6 +31,7 @@ import { TaskActors } from "./actors/actor_handles.ts";
 import { TaskConnections } from "./proxied_connections.ts";
 import { watchUnlisted } from "./actors/thread_activity.ts";
 import { setHooks } from "./modules/module_versions.ts";
+import type { ActiveTasks } from "./task/active_tasks.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskSettings } from "../task_settings.ts";
 
@@ -70,12 +71,12 @@ function onExit(act: () => void): void {
  * Records that the calling task has created a client. If the task creates an actor, the client lives as long
  * as the actor.
  */
-function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
-  const ended = THREAD.endOfActorMadeBy(loop.caller() ?? loop.origin());
-  if (ended === undefined) return loop.noteClient();
+function noteClient(tasks: ActiveTasks): ClientTask {
+  const ended = THREAD.endOfActorMadeBy(tasks.caller() ?? tasks.origin());
+  if (ended === undefined) return tasks.noteClient();
   // An actor's constructor can't await, so its task may have ended by the time the client's code is loaded.
   // The client is then tied only to the actor.
-  const ofTask = loop.caller() && loop.noteClient();
+  const ofTask = tasks.caller() && tasks.noteClient();
   return { stopped: new Promise(() => {}), spare() {}, secede() {}, ...ofTask, ended, beforeEnd: undefined };
 }
 
@@ -118,7 +119,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
     // Reject a task's actor calls when the task must stop. Its client's waits use the same promise.
-    stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
+    stopOfCaller: () => loop.tasks.caller() && loop.tasks.noteClient().stopped,
   });
   const globals = new ReplacedGlobals();
   const noteAwait = (isAwaiting: boolean) => {
@@ -128,11 +129,11 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   findProgramBy(() => loop.program);
-  findTaskContextBy(() => loop.origin() !== undefined);
+  findTaskContextBy(() => loop.tasks.origin() !== undefined);
   watchImportsBy(globals);
-  hostFusedRuns(host.slots, () => loop.caller());
-  announceTasks(() => loop.currentTask());
-  const caller = () => loop.caller();
+  hostFusedRuns(host.slots, () => loop.tasks.caller());
+  announceTasks(() => loop.tasks.currentTask());
+  const caller = () => loop.tasks.caller();
   announceMemory({
     readAheadBytes: () => host.governor.readAheadBytes,
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
@@ -142,15 +143,15 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     scheduler: settings.scheduler,
     clientSettings: settings.clientSettings,
     sandbox: settings.permissions?.chosen,
-    task: () => loop.caller(),
+    task: () => loop.tasks.caller(),
     program: () => loop.program.id,
     open: (address, expect, first) => links.open(address, expect, first),
-    secede: () => loop.secede(loop.caller()),
-    noteClient: () => noteClient(loop),
+    secede: () => loop.secede(loop.tasks.caller()),
+    noteClient: () => noteClient(loop.tasks),
   });
-  captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
+  captureConsole((level, text) => post({ op: "log", level, text, slot: loop.tasks.slot }));
 
-  const throwerOf = trackTimerErrors(loop.origin);
+  const throwerOf = trackTimerErrors(loop.tasks.origin);
   keepContextOfTimeouts();
   // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
   // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
@@ -168,12 +169,12 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     post({ op: "stray", text: `thrown by ${who} outside its promise: ${text}` });
   };
   process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
-  process.on("unhandledRejection", (error) => onStray(error, loop.origin()));
+  process.on("unhandledRejection", (error) => onStray(error, loop.tasks.origin()));
   // Report buffered outcomes before exiting, so that a task that exits its thread doesn't lose the results of
   // other tasks.
   onExit(() => {
     loop.flush();
-    post({ op: "exit", slot: loop.slot });
+    post({ op: "exit", slot: loop.tasks.slot });
   });
 
   separateEnvironments();
@@ -182,7 +183,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
     else if (command.op === "collect-garbage") host.governor.onRequest(command.isTight);
-    else if (command.op === "interrupt") loop.interrupt(command.slot);
+    else if (command.op === "interrupt") loop.tasks.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else if (command.op === "calls") calls.handle(command);
     else loop.handle(command);

@@ -3,11 +3,9 @@
  * outcomes. Asynchronous tasks can overlap.
  */
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
-import type { ClientTask } from "../../../runtime/task_client_interface.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
@@ -15,12 +13,12 @@ import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/slice
 import { typenameOf } from "../../../protocol/values/serialize.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/restore_builtins.ts";
-import type { CurrentTask } from "../current_task.ts";
 import { type Program, programOf, programs } from "./programs/program.ts";
 import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { isReschedule, skippedInputsOf } from "../reschedule.ts";
 import { Inbox } from "./batch_queue.ts";
-import { type Batch, Job, TaskInfo } from "./task/thread_task_state.ts";
+import { ActiveTasks } from "./task/active_tasks.ts";
+import { type Batch, Job } from "./task/thread_task_state.ts";
 import { encodeResult } from "./encode_result.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
@@ -34,17 +32,10 @@ import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
-import {
-  NOBODY,
-  SECEDED_MAX,
-  type Slots,
-  SlotState,
-  STOP,
-  StopRequest,
-} from "../channel/shared_task_status.ts";
+import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
 import { Series } from "./task/task_chain_limits.ts";
-import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./guards/cancellation_checks.ts";
+import { CHECKS, SHARED_CHECKS } from "./guards/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
 import type { TaskSettings } from "../task_settings.ts";
 import { callLater, callWithin } from "./guards/sync_timeout.ts";
@@ -71,7 +62,6 @@ const IDLE_INSPECTION_MS = 20;
 const GRACE_SHARE = 0.9;
 
 const now = performance.now.bind(performance);
-const { captureStackTrace } = Error;
 
 /** A task whose function returned at the time `ended`, and whose result is on disk. */
 interface Parked {
@@ -113,10 +103,11 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
  * thread runs no more tasks: it reports that it is unusable, and is replaced.
  */
 export class TaskLoop<Large> {
+  /** The tasks that it has started, and that have not ended. */
+  readonly tasks: ActiveTasks;
   readonly #parts: TaskLoopParts<Large>;
   readonly #slots: Slots;
   readonly #settings: TaskSettings;
-  readonly #checks: StopChecks;
   readonly #functions: LoadedFunctions;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
@@ -125,19 +116,6 @@ export class TaskLoop<Large> {
   readonly #inbox = new Inbox();
   #queue: Job[] = [];
   #next = 0;
-  /** The task that is running synchronously right now. */
-  #current: Job | undefined = undefined;
-  /** The task that asynchronous code belongs to. */
-  readonly #context = new AsyncLocalStorage<Job>();
-  readonly #inContext: <T>(job: Job, run: () => T) => T = this.#context.run.bind(this.#context);
-  /**
-   * Returns the task that started the calling code, even if that task has ended; undefined if there is none.
-   */
-  readonly origin: () => Job | undefined = this.#context.getStore.bind(this.#context);
-  /** Asynchronous tasks in progress that have not seceded. */
-  readonly #awaited = new Set<Job>();
-  /** Asynchronous tasks in progress that have seceded. */
-  readonly #seceded = new Set<Job>();
   /** Whether the awaited task is a crash suspect that must run alone. */
   #isAlone = false;
   /** The program of the last task that was received, and of the last one that was about to start. */
@@ -151,11 +129,6 @@ export class TaskLoop<Large> {
   #isScheduled = false;
   /** Milliseconds for which the last task blocked seceded tasks, if at least `LONG_MS`; else 0. */
   #heldMs = 0;
-  /**
-   * A task that has just ended because a stop check threw in it. Until the next event-loop turn, stop checks
-   * also throw in any asynchronous code that this task left running.
-   */
-  #justStopped: Job | undefined = undefined;
   #isUnusable = false;
   /** When the built-ins were last checked. */
   #inspectedAt = 0;
@@ -178,141 +151,34 @@ export class TaskLoop<Large> {
     const { loopChecks, tasksPerThread } = parts.settings;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
     this.#functions = new LoadedFunctions(loopChecks ? texts : undefined);
-    const flag = parts.slots.stops;
-    this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#checkStop() };
-    announceChecks(this.#checks);
+    this.tasks = new ActiveTasks(parts.slots, parts.settings, this);
     callImportedBy(callLater);
     shareCapturedBy((values) => {
-      const job = this.caller();
+      const job = this.tasks.caller();
       return job && parts.inputs.captured(job, inputUseOfFunction(functionOf(job)), values);
     });
   }
 
-  /** Slot of the task that the calling code belongs to; -1 if there is none, or it has ended. */
-  get slot(): number {
-    return this.caller()?.slot ?? -1;
-  }
-
   /** The program that the calling code belongs to, even if its task has ended. */
   get program(): Program {
-    return (this.#current ?? this.origin())?.program ?? this.#program;
+    return (this.tasks.current ?? this.tasks.origin())?.program ?? this.#program;
   }
 
-  /** Implements `currentTask()` for the calling code. */
-  currentTask(): CurrentTask | undefined {
-    const job = this.caller();
-    if (job === undefined) return undefined;
-    return job.info ??= new TaskInfo(job, this.#slots, this.#settings);
-  }
-
-  /** Aborts the signal of an asynchronous task that must stop. A synchronous task polls the slots instead. */
-  interrupt(slot: number): void {
-    for (const jobs of [this.#awaited, this.#seceded]) {
-      for (const job of jobs) {
-        if (job.slot !== slot) continue;
-        this.#inContext(job, () => job.info?.pollStop());
-        this.#notifyIfDue(job);
-        // If the thread can't be replaced, fail the task, but only after the grace period. Stop checks can
-        // interrupt the task's remaining code only as long as the loop still awaits the task.
-        if (this.#settings.isIrreplaceable) {
-          setTimeout(() => this.failAwaited(job, undefined), this.#settings.grace);
-        }
-      }
-    }
-  }
-
-  #notifyIfDue(job: Job): void {
-    if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
-  }
-
-  /**
-   * Keeps a task with a client from being interrupted again, so that it can clean up; see
-   * {@linkcode Job.isStoppable}.
-   */
-  #spare(job: Job): void {
-    if (job.clientEnd === undefined || job.isEnded || this.#settings.isIrreplaceable) return;
-    job.clientEnd.isSpared = true;
-    this.#noteRunner();
-  }
-
-  /** Publishes which task owns the running code: the synchronous task, or else the only asynchronous one. */
-  #noteRunner(): void { // hot: per task
-    let job = this.#current;
-    if (job === undefined && this.#awaited.size + this.#seceded.size === 1) {
-      [job] = this.#awaited.size === 1 ? this.#awaited : this.#seceded;
-    }
-    this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
-  }
-
-  noteClient(): ClientTask {
-    const job = this.caller();
-    if (job === undefined) {
-      throw new DistributedError("NO_TASK", "Cannot create a client for a task that has already ended");
-    }
-    const { stopped, ended, finishers } = job.clientEnd ??= {
-      isSpared: false,
-      stopped: Promise.withResolvers(),
-      ended: Promise.withResolvers(),
-      finishers: [],
-    };
-    this.#notifyIfDue(job);
-    return {
-      stopped: stopped.promise,
-      ended: ended.promise,
-      spare: () => this.#spare(job),
-      secede: () => this.secede(job),
-      beforeEnd: (finish) => void finishers.push(finish),
-    };
-  }
-
+  /** Lets the next task start while `job` waits for other tasks. */
   secede(job: Job | undefined): void {
     if (job === undefined || job.hasSeceded || job.isEnded) return;
-    if (this.#seceded.size >= SECEDED_MAX) throw tooManyWaiting();
+    if (this.tasks.seceded.size >= SECEDED_MAX) throw tooManyWaiting();
     job.hasSeceded = true;
-    if (this.#awaited.delete(job)) this.#seceded.add(job);
+    if (this.tasks.awaited.delete(job)) this.tasks.seceded.add(job);
     if (job.isAlone) this.#isAlone = false;
     this.#parts.post({ op: "secede", slot: job.slot });
-    this.#context.exit(() => this.#runSoon()); // the next task must not inherit this task's context
-  }
-
-  /** Returns the task that the calling code belongs to. */
-  caller(): Job | undefined {
-    const job = this.#current ?? this.origin();
-    return job?.isEnded === true ? undefined : job;
-  }
-
-  /**
-   * Returns the error for a loop that must stop. Loops that an earlier task left running are stopped too.
-   *
-   * @param check The function that the loop called. It must be on the stack, or V8 searches the whole stack
-   * for it.
-   */
-  #stopError(check: () => unknown): Error {
-    const job = this.caller();
-    const error = job?.stopError(this.#slots.stopRequestFor(job.slot)) ??
-      new Error("Stopped a loop that a finished task left running, because its thread is needed");
-    captureStackTrace(error, check); // start the trace at the user's loop
-    if (job !== undefined) {
-      job.wasInterrupted = true;
-      this.#notifyIfDue(job);
-      this.#spare(job);
-    }
-    return error;
-  }
-
-  /** The slow path of a stop check: throws if the calling task, or the whole thread, must stop. */
-  #checkStop(): void {
-    this.#slots.setHeapCheck(false);
-    const job = this.#current ?? this.origin();
-    const shouldStop = job !== undefined &&
-      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#justStopped);
-    if (shouldStop || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
+    this.tasks.context.exit(() => this.#runSoon()); // the next task must not inherit this task's context
   }
 
   /** Queues a batch of tasks. */
   handle(batch: RunTasks): void {
     this.#inbox.add(batch);
-    if (this.#awaited.size < this.#settings.tasksPerThread) this.#runSoon();
+    if (this.tasks.awaited.size < this.#settings.tasksPerThread) this.#runSoon();
   }
 
   /** Reports the outcomes so far. */
@@ -363,15 +229,14 @@ export class TaskLoop<Large> {
 
   #run(): void {
     this.#parts.governor.ledger.setBusy(true);
-    if (this.#justStopped !== undefined) this.#noteRunner();
-    this.#justStopped = undefined;
+    this.tasks.noteTurn();
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
     this.#unparkAll();
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isScheduled = false;
     if (this.#parked.length > 0) this.#runSoon();
-    else if (this.#awaited.size > 0) this.#flushLater();
+    else if (this.tasks.awaited.size > 0) this.#flushLater();
     else this.#onIdle();
   }
 
@@ -381,7 +246,7 @@ export class TaskLoop<Large> {
   }
 
   #pause(): void {
-    if (this.#awaited.size > 0) this.#flushLater();
+    if (this.tasks.awaited.size > 0) this.#flushLater();
     else this.flush();
     this.#parts.pauses.take(this.#heldMs, () => {
       this.#heldMs = 0;
@@ -398,7 +263,7 @@ export class TaskLoop<Large> {
     let time = now();
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const job = this.#queue[this.#next] as Job;
-      if (this.#parked.length > 0 || (this.#awaited.size > 0 && !this.#canOverlap(job))) break;
+      if (this.#parked.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(job))) break;
       if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
       if (job.program !== this.#program && !this.#turnTo(job.program)) break;
       this.#next++;
@@ -420,7 +285,7 @@ export class TaskLoop<Large> {
         this.#parts.inputs.noteOtherCode();
         this.#mayHaveReplaced = true;
       }
-      if (this.#seceded.size > 0) this.#noteHeld(job);
+      if (this.tasks.seceded.size > 0) this.#noteHeld(job);
       time = now();
       if (this.#outcomes.age(time) > BATCH_MS) this.flush();
     }
@@ -432,7 +297,7 @@ export class TaskLoop<Large> {
 
   /** Puts the last program's globals aside for a task of `program`. Returns false if that is impossible. */
   #turnTo(program: Program): boolean {
-    const isRunning = this.#awaited.size + this.#seceded.size > 0;
+    const isRunning = this.tasks.asyncCount > 0;
     if (this.#mayHaveReplaced) {
       if (!this.#isInspected && this.#inspect(this.#previous)) return false;
       const fixed = this.#parts.globals.putAside(this.#program, isRunning);
@@ -461,7 +326,7 @@ export class TaskLoop<Large> {
 
   /** Whether a task may start while the awaited tasks are in progress. */
   #canOverlap(job: Job): boolean {
-    return this.#awaited.size < this.#settings.tasksPerThread && !job.isAlone && !this.#isAlone;
+    return this.tasks.awaited.size < this.#settings.tasksPerThread && !job.isAlone && !this.#isAlone;
   }
 
   /** Called when the queue is empty: flushes outcomes, and schedules idle work. */
@@ -474,9 +339,9 @@ export class TaskLoop<Large> {
     this.#parts.governor.ledger.setBusy(false);
     this.#inspectionTimer ??= setTimeout(() => {
       this.#inspectionTimer = undefined;
-      if (this.#isScheduled || this.#awaited.size > 0) return;
+      if (this.#isScheduled || this.tasks.awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
-      this.#parts.governor.whenIdle(() => !this.#isScheduled && this.#awaited.size === 0);
+      this.#parts.governor.whenIdle(() => !this.#isScheduled && this.tasks.awaited.size === 0);
     }, IDLE_INSPECTION_MS / 2).unref(); // see `thread_activity.ts`
   }
 
@@ -492,12 +357,12 @@ export class TaskLoop<Large> {
 
   /** Runs a task. If its function returns a promise, the task continues asynchronously. */
   #begin(job: Job): void { // hot: per task
-    this.#current = job;
-    this.#noteRunner();
+    this.tasks.current = job;
+    this.tasks.noteRunner();
     try {
       const value = this.#callWithClasses(job);
       if (!isPromiseLike(value)) return this.#succeed(job, value);
-      this.#current = undefined;
+      this.tasks.current = undefined;
       void this.#await(job, value);
     } catch (error) {
       this.#fail(job, error);
@@ -509,7 +374,7 @@ export class TaskLoop<Large> {
     const classes = classesOf(functionOf(job));
     if (classes === undefined) return this.#call(job);
     const call = () => job.isEnded ? undefined : this.#call(job);
-    return this.#inContext(job, () => classes.run(call, () => this.#parts.inputs.clear()));
+    return this.tasks.inContext(job, () => classes.run(call, () => this.#parts.inputs.clear()));
   }
 
   /**
@@ -521,18 +386,18 @@ export class TaskLoop<Large> {
     const args = decodeArguments(job, this.#parts);
     job.called = now();
     const { timeout } = job;
-    if (timeout === Infinity) return this.#inContext(job, () => fn(...args));
+    if (timeout === Infinity) return this.tasks.inContext(job, () => fn(...args));
     const most = timeout + GRACE_SHARE * this.#settings.grace;
     const onTimeout = () => job.stopError(StopRequest.timeout);
-    return this.#inContext(job, () => callWithin(most, () => fn(...args), onTimeout));
+    return this.tasks.inContext(job, () => callWithin(most, () => fn(...args), onTimeout));
   }
 
   async #await(job: Job, promise: PromiseLike<unknown>): Promise<void> {
     const { onAwait } = this.#parts;
-    (job.hasSeceded ? this.#seceded : this.#awaited).add(job);
-    this.#noteRunner();
+    (job.hasSeceded ? this.tasks.seceded : this.tasks.awaited).add(job);
+    this.tasks.noteRunner();
     this.#isAlone = job.isAlone && !job.hasSeceded;
-    if (this.#awaited.size + this.#seceded.size === 1) onAwait(true);
+    if (this.tasks.asyncCount === 1) onAwait(true);
     const since = now();
     try {
       try {
@@ -556,25 +421,20 @@ export class TaskLoop<Large> {
   async #finishClients(job: Job): Promise<void> {
     const finishers = job.clientEnd?.finishers ?? [];
     while (finishers.length > 0 && !job.isEnded && !this.#slots.mustStop(job.slot)) {
-      await this.#inContext(job, finishers.pop() as () => Promise<void>);
+      await this.tasks.inContext(job, finishers.pop() as () => Promise<void>);
     }
   }
 
   #forgetAwaited(job: Job): void {
-    if (this.#awaited.delete(job)) {
+    if (this.tasks.awaited.delete(job)) {
       this.#isAlone = false;
       // Count the task's run as time for which seceded tasks were blocked, since it may have blocked the
       // thread after an `await`. Skip that if several tasks may run per thread, because such tasks mostly
       // wait.
-      if (this.#seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
-    } else this.#seceded.delete(job);
-    const isEmpty = this.#awaited.size + this.#seceded.size === 0;
-    // Also stop any asynchronous code that an interrupted task left running. It may loop in microtasks, and
-    // would starve the event loop.
-    if (job.wasInterrupted) this.#justStopped = job;
-    if (job.wasInterrupted && isEmpty) this.#slots.setRunner(STOP);
-    else this.#noteRunner();
-    if (isEmpty) this.#parts.onAwait(false);
+      if (this.tasks.seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
+    } else this.tasks.seceded.delete(job);
+    this.tasks.noteEnded(job);
+    if (this.tasks.asyncCount === 0) this.#parts.onAwait(false);
     // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
     // rerun or was long, because a user's timer may block the thread before the next flush.
     const isUrgent = this.#settings.keepsState || now() - job.start > UNBATCHED_MS;
@@ -584,7 +444,7 @@ export class TaskLoop<Large> {
 
   /** Fails an asynchronous task that is in progress. Returns false if the task is not in progress. */
   failAwaited(job: Job, error: unknown): boolean {
-    if (job.isEnded || !(this.#awaited.has(job) || this.#seceded.has(job))) return false;
+    if (job.isEnded || !(this.tasks.awaited.has(job) || this.tasks.seceded.has(job))) return false;
     this.#fail(job, error);
     this.#forgetAwaited(job);
     return true;
@@ -606,8 +466,8 @@ export class TaskLoop<Large> {
     if (!(result instanceof ParkedResult)) return this.#report(job, ended, typenameOf(value), result);
     // Finish in the next turn, when no stack frame or promise refers to the value.
     this.#parked.push({ job, ended, typename: typenameOf(value), result });
-    this.#current = undefined;
-    this.#noteRunner();
+    this.tasks.current = undefined;
+    this.tasks.noteRunner();
   }
 
   #unparkAll(): void {
@@ -663,7 +523,7 @@ export class TaskLoop<Large> {
   #isExpendable(job: Job): boolean {
     const { keepsState, isIrreplaceable } = this.#settings;
     return !keepsState && !isIrreplaceable &&
-      [...this.#awaited, ...this.#seceded].every((one) => one === job);
+      [...this.tasks.awaited, ...this.tasks.seceded].every((one) => one === job);
   }
 
   /**
@@ -687,10 +547,10 @@ export class TaskLoop<Large> {
     this.#spans?.end(job, error);
     Atomics.store(this.#slots.states, job.slot, SlotState.finished);
     job.end();
-    this.#current = undefined;
+    this.tasks.current = undefined;
     this.#previous = job;
     this.#hasEnded = true;
-    this.#noteRunner();
+    this.tasks.noteRunner();
     if (job.isAlone) this.flush(); // or a crash of the next task would convict this suspect
   }
 
