@@ -22,7 +22,8 @@ import { processUsage } from "./monitoring/heartbeat_metrics.ts";
 import { workerMetrics } from "./monitoring/prometheus.ts";
 import { explainRefusal } from "./registration/refusal.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
-import { Restarted, type WorkerParts, WorkerShell } from "./worker_server.ts";
+import { Restarted } from "./registration/scheduler_connection.ts";
+import { type WorkerParts, WorkerShell } from "./worker_server.ts";
 import { startWorkerShell } from "./startup.ts";
 import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
 
@@ -183,7 +184,7 @@ export class ReconnectingWorker {
   async #runRegistrations(): Promise<void> {
     for (;;) {
       await this.#shell.finished;
-      const { lost } = this.#shell;
+      const { lost } = this.#shell.scheduler;
       if (lost === undefined || this.#closeRequest.signal.aborted) return;
       const next = await this.#rejoin(lost);
       if (next === undefined) return;

@@ -98,7 +98,7 @@ export async function startWorkerShell(
   const contact = await contactOf(listener, options, platform.clock);
 
   const despiteRestarts: DespiteRestarts = (attempt, signal) =>
-    self.shell?.despiteRestarts(attempt, signal) ?? attempt();
+    self.shell?.scheduler.despiteRestarts(attempt, signal) ?? attempt();
   const killBytes = parts.nanny === undefined
     ? Infinity
     : (memory?.limit || Infinity) * settings.memory.terminate;
@@ -116,7 +116,7 @@ export async function startWorkerShell(
       startProxy: (answer, sandbox) =>
         new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, sandbox, despiteRestarts),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
-      onConsole: (line) => self.shell?.forwardConsole(line),
+      onConsole: (line) => self.shell?.scheduler.forwardConsole(line),
       ...given,
     });
   const executor = stack.use(

@@ -1,43 +1,33 @@
 /**
- * The worker's I/O shell for one registration. It ties together the peer listener, the scheduler stream, the
- * executor and heartbeats, and shuts them down in order. `worker/startup.ts` creates its resources, and
+ * The worker's I/O shell for one registration. It ties together the peer listener, the scheduler connection
+ * and the executor, and shuts them down in order. `worker/startup.ts` creates its resources, and
  * `worker/state/` makes all decisions about tasks.
  */
 
 import type { Comm, Listener } from "../comm/core/comm.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
-import { CommClosed } from "../comm/core/errors.ts";
-import { isPython } from "../comm/core/handshake.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Deadline, timeoutMs } from "../internal/async/deadline.ts";
-import { DistributedError, messageOf } from "../internal/errors.ts";
+import { messageOf } from "../internal/errors.ts";
 import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { Address, Key, WorkerStatus } from "../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
-import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { CONSOLE_TOPIC, RESTART } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import {
   type Run,
   type RunReply,
   WORKER_OPERATIONS,
 } from "../protocol/messages/requests/worker_operations.ts";
-import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
-import { sendClosingMessage } from "../comm/rpc/graceful_close.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
-import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
-import { OwnExpiry } from "../security/live/own_expiry.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
-import { Commands } from "./driver/scheduler_commands.ts";
 import type {
-  ConsoleLine,
   ExecutionOutcome,
   Executor,
   ProcessUsage,
@@ -45,14 +35,13 @@ import type {
   Threads,
 } from "./executor/executor.ts";
 import { Diagnostics } from "./monitoring/diagnostics.ts";
-import { Heartbeats } from "./registration/heartbeats.ts";
 import { reasonToExit } from "./registration/exit_on_stuck_threads.ts";
-import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
+import type { LeaveOptions } from "./registration/retirement.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { usageWith } from "./monitoring/heartbeat_metrics.ts";
 import { ProcessShare } from "./monitoring/process_share.ts";
-import { ActorRoutes, type DespiteRestarts } from "./actors/actor_routes.ts";
+import { ActorRoutes } from "./actors/actor_routes.ts";
 import { defaultActorThreads } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
@@ -61,29 +50,17 @@ import type { SystemMonitor } from "./driver/system_monitor.ts";
 import { WorkerDriver } from "./driver/driver.ts";
 import type { WorkerMetricSources } from "./monitoring/prometheus.ts";
 import { RunThreads } from "./actors/client_run_threads.ts";
-import { SchedulerStream } from "./registration/scheduler_stream.ts";
+import { SchedulerConnection } from "./registration/scheduler_connection.ts";
 import { WorkerInfoReporter } from "./registration/worker_info.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
-import { Status } from "./driver/pause_status.ts";
+import { StatusReporter } from "./registration/status_reporter.ts";
 import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
 import type { Transfers } from "./driver/outgoing_transfers.ts";
-import { reachAgain, repeatUntilAnswered } from "./registration/rejoin.ts";
-import { isConnectionLoss } from "../comm/rpc/disconnect_reason.ts";
 import { JOURNAL_WAIT_MS } from "../protocol/messages/types/journal.ts";
 
 const logger = getLogger("distributed.worker");
-
-/** Milliseconds to wait, after writing to a scheduler that may be gone, to see whether the stream breaks. */
-const STREAM_PROBE_MS = 1000;
-
-/** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
-export class Restarted extends Error {
-  constructor() {
-    super("The scheduler asked this worker to restart");
-  }
-}
 
 /** Dependencies of a worker that its caller may supply, as nannies, tests and simulations do. */
 export interface WorkerParts {
@@ -160,19 +137,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly driver: WorkerDriver;
   /** Routes the actor calls that tasks make. */
   readonly actorRoutes: ActorRoutes;
+  /** The connection to the scheduler. */
+  readonly scheduler: SchedulerConnection;
   /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
   readonly finished: Promise<void>;
-  /** Why the scheduler connection was lost; undefined if the worker closed on request. */
-  lost: Error | undefined = undefined;
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
-  /** The current stream. It is replaced when the worker rejoins a restarted scheduler. */
-  #stream: SchedulerStream;
-  readonly #commOptions: CommOptions;
-  /** Milliseconds to wait for a scheduler that has a journal. */
-  readonly #rejoinMs: number;
-  /** Whether the scheduler has a journal, which this worker may rejoin. */
-  #hasJournal = false;
   readonly #listener: Listener;
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -186,24 +156,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Undefined in simulations, which have no real process. */
   readonly #share: ProcessShare | undefined;
   readonly #nanny: Address | null;
-  readonly #replaceProcess: WorkerParts["replaceProcess"];
   readonly #onRegistered: WorkerParts["onRegistered"];
   readonly #credentials: Credentials;
   readonly #transfers: Transfers;
-  #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
-  readonly #status = new Status((status) => this.#changeStatus(status));
-  /** Undefined without TLS, and until the worker has started. */
-  #expiry: OwnExpiry | undefined;
+  readonly #status: StatusReporter;
+  /** Undefined without TLS. */
+  readonly #context: CommOptions["context"];
   #closing: Promise<void> | undefined;
-  /** Whether a client has subscribed to the console output of tasks. */
-  #isConsoleWanted = false;
-  /** Whether the worker is registered, and so must unregister when it closes. */
-  #isRegistered = false;
-  /**
-   * Set once the worker is retiring. From then on, it is not an error if the scheduler no longer knows it.
-   */
-  #leaving: LeaveOptions | undefined;
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
   /**
@@ -219,8 +179,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
-    this.#commOptions = commOptions;
-    this.#rejoinMs = timeoutMs(parts.rejoinTimeout ?? JOURNAL_WAIT_MS);
     this.#listener = resources.listener;
     this.#server = resources.server;
     this.#executor = executor;
@@ -232,17 +190,24 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       scheduler: comm.peerAddress,
       platform,
     });
-    this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
     this.#credentials = resources.credentials.own;
     this.#transfers = resources.transfers;
     this.#runThreads = new RunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
     this.#nanny = parts.nanny ?? null;
-    // Dask's scheduler asks the nanny itself, so the worker would be replaced twice.
-    this.#replaceProcess = isPython(comm.peerInfo) ? undefined : parts.replaceProcess;
     this.#onRegistered = parts.onRegistered;
     this.address = resources.contact;
     this.name = options.name ?? this.address;
     this.nthreads = executor.nthreads;
+    this.scheduler = new SchedulerConnection(this, comm, {
+      platform,
+      commOptions,
+      pool: this.#pool,
+      scope: this.#scope,
+      rejoinMs: timeoutMs(parts.rejoinTimeout ?? JOURNAL_WAIT_MS),
+      replaceProcess: parts.replaceProcess,
+      info: () => this.#report,
+      onGiveUp: (error) => this.#exitError ??= error,
+    });
     this.#state = makeState({
       address: resources.contact,
       nthreads: this.nthreads,
@@ -270,7 +235,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       taskCredentials: resources.credentials.ofTasks,
       scheduler: comm.peerAddress,
       pool: this.#pool,
-      despiteRestarts: this.despiteRestarts,
+      despiteRestarts: this.scheduler.despiteRestarts,
     });
     this.driver = new WorkerDriver({
       clock: platform.clock,
@@ -288,11 +253,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           }),
       },
       stream: {
-        send: (message, mayWait) => this.#stream.send(message, mayWait),
-        hurry: () => this.#stream.hurry(),
+        send: (message, mayWait) => this.scheduler.stream.send(message, mayWait),
+        hurry: () => this.scheduler.stream.hurry(),
       },
-      schedulerDelay: () => this.#heartbeats.delay,
-      readTask: this.#stream.taskDecoder(executor),
+      schedulerDelay: () => this.scheduler.heartbeats.delay,
+      readTask: this.scheduler.stream.taskDecoder(executor),
       spans: TaskSpans.open(platform.clock, this.address),
       settings: resources.settings,
       onFailure: (error) => this.#fail(error),
@@ -325,28 +290,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       resources.settings.pluginRefusal,
       platform.clock,
     );
-    this.#heartbeats = this.#newHeartbeats();
-  }
-
-  readonly despiteRestarts: DespiteRestarts = (attempt, signal) => {
-    if (!this.#hasJournal) return attempt();
-    return repeatUntilAnswered(attempt, AbortSignal.any([signal, this.#scope.signal]), this.#platform.clock);
-  };
-
-  #newHeartbeats(): Heartbeats {
-    return new Heartbeats({
-      clock: this.#platform.clock,
-      scope: this.#scope,
-      send: (signal) =>
-        this.#pool.call(
-          this.schedulerAddress,
-          SCHEDULER_OPERATIONS.heartbeat_worker,
-          this.#report.heartbeat(),
-          signal,
-        ),
-      onUnknown: (isLost) => this.#onUnknown(isLost),
-      maxIntervalMs: this.#pool.liveness.beatMs(this.#stream.comm),
-    });
+    this.#status = new StatusReporter(this.name, this.driver, this.scheduler);
+    this.#context = commOptions.context;
   }
 
   /** Memory limit in bytes, or null for no limit. */
@@ -361,12 +306,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Address of the scheduler, as it was given. */
   get schedulerAddress(): Address {
-    return this.#stream.address;
+    return this.scheduler.stream.address;
   }
 
   /** Describes the worker's open connections. */
   links(): ConnectionInfo[] {
-    return describeConnections(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
+    return describeConnections(this.#server.comms(), [this.scheduler.stream.comm, ...this.#pool.openComms]);
   }
 
   heldThreads(): Record<string, number> | undefined {
@@ -377,8 +322,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** The reason why the worker is not accepting tasks; undefined if it is ready. */
   get whyNotReady(): string | undefined {
-    if (this.#closing !== undefined) return this.lost === undefined ? "closing" : "looking for a scheduler";
-    return this.#isRegistered ? this.#status.pause : "registering";
+    if (this.#closing !== undefined) return this.scheduler.lost ? "looking for a scheduler" : "closing";
+    return this.scheduler.isRegistered ? this.#status.pause : "registering";
   }
 
   /** The data sources for Prometheus metrics and the status page. */
@@ -390,7 +335,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       driver: this.driver,
       usage: usageWith(this.#executor),
       lostThreads: this.#lostThreads,
-      latency: this.#heartbeats.latency,
+      latency: this.scheduler.heartbeats.latency,
     };
   }
 
@@ -401,9 +346,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
   static async closeGracefully(workers: readonly WorkerShell[], options?: LeaveOptions): Promise<void> {
-    const leaving = workers.filter((worker) => worker.#isRegistered && worker.#closing === undefined);
-    const [first] = leaving;
-    if (first !== undefined) await first.#askToRetire(leaving, options);
+    await SchedulerConnection.retire(workers.map(({ scheduler }) => scheduler), options);
     await Promise.all(workers.map((worker) => worker.close()));
   }
 
@@ -446,18 +389,13 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    * for the scheduler, and `signal` aborts the plugin setup.
    */
   async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
-    this.#watchScheduler(this.#stream);
-    const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
-    this.#isRegistered = true;
+    const reply = await this.scheduler.register(deadline.signal);
     this.#onRegistered?.(this.address);
     logStart(this, String(this.#memory ?? "no limit"));
-    this.#hasJournal = reply.journal === true;
     this.#scope.add(() => this.#read());
-    this.#heartbeats.start(reply);
+    this.scheduler.heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
-    this.#watchExpiry();
-    this.#sendStatus("running"); // the scheduler sends tasks from now on
-    if (this.#expiry?.isExpired === true) this.#status.setExpired(true);
+    this.#status.start(this.#closing === undefined ? this.#context : undefined);
     this.#memory?.watch(this.#nanny !== null, {
       isBusy: () => Object.keys(this.driver.executing()).length > 0,
       askThreads: (isTight) => [this.#executor, this.#actors].forEach((some) => some.collectGarbage(isTight)),
@@ -475,177 +413,29 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       nthreads,
       schedulerAddress,
       hasNanny: this.#nanny !== null,
-      logEvent: (topic, message) => this.#stream.send({ op: "log-event", topic: [topic], msg: message }),
+      logEvent: (topic, message) =>
+        this.scheduler.stream.send({ op: "log-event", topic: [topic], msg: message }),
       close: () => this.closeSoon(),
       closeGracefully: () => void WorkerShell.closeGracefully([this]),
     };
   }
 
-  /** Detects a scheduler that has stopped responding without closing its connections. */
-  #watchScheduler({ comm, address }: SchedulerStream): void {
-    this.#pool.liveness.watch({
-      comm,
-      address,
-      // Expect traffic on the stream only during registration, which the scheduler answers immediately. Later
-      // the stream may be quiet, and the replies to heartbeats reveal whether it has died.
-      isRegular: () => !this.#isRegistered,
-      timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
-      signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
-    });
-  }
-
-  /**
-   * Pauses the worker while its certificate is expired, because nobody could connect to fetch its results.
-   */
-  #watchExpiry(): void {
-    const { context } = this.#commOptions;
-    if (context === undefined || this.#closing !== undefined) return;
-    const expiry: OwnExpiry = this.#expiry = new OwnExpiry(context, () => {
-      if (expiry.isExpired) {
-        logger.error("This worker's certificate has expired. It takes no tasks until it is renewed");
-      }
-      this.#status.setExpired(expiry.isExpired);
-    });
-  }
-
-  #sendStatus(status: WorkerStatus): void {
-    const stimulus_id = `worker-status-change-${this.name}`;
-    const expiry = isPython(this.#stream.comm.peerInfo) ? undefined : this.#expiry;
-    const certificate = expiry && { certificate: { expiry: expiry.time / 1000, expired: expiry.isExpired } };
-    this.#stream.send({ op: "worker-status-change", status, stimulus_id, ...certificate });
-  }
-
-  /** Pauses or resumes tasks, and reports the new status. */
-  #changeStatus(status: WorkerStatus): void {
-    const op = status === "running" ? "unpause" : "pause";
-    this.driver.handle([{ op, stimulus_id: this.driver.stimulusId(op) }]);
-    this.#sendStatus(status);
-  }
-
-  /** Forwards a line of a task's console output to the scheduler, if a client has subscribed. */
-  forwardConsole(line: ConsoleLine): void {
-    if (!this.#isConsoleWanted || this.#closing !== undefined) return;
-    this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
-  }
-
+  /** Carries out the scheduler's commands, and closes the worker when they end. */
   async #read(): Promise<void> {
-    const commands = new Commands(this.driver, {
-      onClose: (reason) => {
-        this.#isRegistered = false;
-        if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
-        if (reason === RESTART) this.#restart();
-        this.closeSoon();
-      },
-      onPeerGone: (peer) => {
-        this.#pool.remove(peer); // fails pending fetches, so that they try other holders
-        this.actorRoutes.remove(peer);
-      },
-      onStatus: (status) => this.#status.setRequested(status),
-      onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
-      onRejoined: () => this.#status.setRequested("running"), // the scheduler sends tasks from now on
-    });
     try {
-      for (;;) {
-        const { error } = await this.#stream.read(commands.receive);
-        this.#isRegistered = false;
-        if (this.#closing !== undefined) break;
-        const mayRejoin = this.#hasJournal && this.#leaving === undefined && isConnectionLoss(error);
-        if (!mayRejoin) this.#onLost(error);
-        if (!mayRejoin || !await this.#rejoin(error)) break;
-        commands.expectLists();
-      }
+      await this.scheduler.read({
+        onPeerGone: (peer) => {
+          this.#pool.remove(peer); // fails pending fetches, so that they try other holders
+          this.actorRoutes.remove(peer);
+        },
+        onStatus: (status) => this.#status.setRequested(status),
+        onRejoined: () => this.#status.setRequested("running"), // the scheduler sends tasks from now on
+      });
     } catch (error) {
       logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
       this.#finish.reject(error);
     }
     this.closeSoon();
-  }
-
-  /** Arranges for the worker to come back after it has closed. */
-  #restart(): void {
-    if (this.#replaceProcess === undefined) {
-      this.lost = new Restarted();
-    } else if (this.#closing === undefined) {
-      this.#replaceProcess();
-      this.#stream.abort(); // at once, or the scheduler takes this worker for hung, and asks the nanny too
-    }
-  }
-
-  #onLost(cause: unknown): void {
-    this.lost = this.#lossOf(cause);
-    logger.error(`Connection to scheduler broken. Closing: ${reasonOfLoss(cause)}`);
-  }
-
-  #lossOf(cause: unknown): Error {
-    return new Error(`Lost the scheduler at "${this.schedulerAddress}": ${reasonOfLoss(cause)}`, { cause });
-  }
-
-  /**
-   * Waits for a scheduler that has a journal, and rejoins it. Returns false if the worker must close instead.
-   */
-  async #rejoin(cause: unknown): Promise<boolean> {
-    const lost = this.#lossOf(cause);
-    const [platform, commOptions, timeout] = [this.#platform, this.#commOptions, this.#rejoinMs];
-    logger.warning(
-      `${lost.message}. Keeping all results and tasks, and waiting for it for ${timeout / 1000} s`,
-    );
-    this.#heartbeats.stop();
-    this.#stream.abort();
-    this.#pool.dropIdle(this.schedulerAddress);
-    this.#isConsoleWanted = false;
-    try {
-      const options = { signal: this.#scope.signal, timeout, commOptions, platform, logger };
-      await reachAgain(
-        this.schedulerAddress,
-        lost,
-        options,
-        (comm, signal) => this.#registerAgain(comm, signal),
-      );
-      logger.warning(`Rejoined the scheduler at "${this.schedulerAddress}"`);
-      return true;
-    } catch (error) {
-      if (this.#closing !== undefined) return false;
-      logger.error(`Cannot rejoin the scheduler: ${messageOf(error)}`);
-      if (error instanceof DistributedError && error.code === "SCHEDULER_LOST") this.#exitError ??= error;
-      else this.lost = lost;
-      return false;
-    }
-  }
-
-  /** Rejoins on a new connection. Throws if the scheduler does not continue the worker's registration. */
-  async #registerAgain(comm: Comm, signal: AbortSignal | undefined): Promise<void> {
-    const stream = new SchedulerStream(comm, this.#platform.clock, this.#pool.liveness.beatMs(comm));
-    using undo = new DisposableStack();
-    undo.defer(() => stream.abort());
-    this.#watchScheduler(stream);
-    const reply = await stream.register({ ...this.#report.registration(), rejoin: true }, this.#pool, signal);
-    if (reply.rejoined !== true) throw new Error("the scheduler has no journal that lists this worker");
-    if (this.#closing !== undefined) throw new Error("the worker is closing");
-    undo.move();
-    this.#stream = stream;
-    this.#isRegistered = true;
-    this.#heartbeats = this.#newHeartbeats();
-    this.#heartbeats.start(reply);
-    this.#scope.add(() => this.plugins.catchUp(reply["worker-plugins"] ?? {}));
-  }
-
-  /**
-   * Handles a heartbeat reply saying that the scheduler does not know this worker. Usually a client has
-   * retired the worker without closing it, and the worker then closes itself. But the reply may also come
-   * from a new scheduler at the same address. To find out, the worker writes to its stream: if the old
-   * scheduler is gone, the stream breaks and the worker reconnects.
-   */
-  #onUnknown(isLost: boolean): void {
-    if (this.#leaving !== undefined) return;
-    const { comm, address } = this.#stream;
-    if (isLost) return comm.abort(new CommClosed(address, "it does not know this worker after an outage"));
-    this.#leaving = {};
-    this.#stream.send({ op: "keep-alive" });
-    this.#scope.add(async (signal) => {
-      await this.#platform.clock.sleep(STREAM_PROBE_MS, signal);
-      logger.warning("Closing: the scheduler does not know this worker, which was retired");
-      this.closeSoon();
-    });
   }
 
   /** Called by the executor with the outcomes of finished tasks. */
@@ -677,28 +467,17 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.closeSoon();
   }
 
-  async #askToRetire(leaving: readonly WorkerShell[], options: LeaveOptions | undefined): Promise<void> {
-    for (const worker of leaving) worker.#leaving = options ?? {};
-    await moveResults({
-      workers: leaving.map(({ address }) => address),
-      ends: leaving.map((worker) => worker.#scope.signal),
-      ask: (operation, request, signal) => this.#pool.call(this.schedulerAddress, operation, request, signal),
-      clock: this.#platform.clock,
-      logger,
-    }, options);
-  }
-
   async #close(): Promise<void> {
-    this.#heartbeats.stop();
+    this.scheduler.stop();
     this.#share?.[Symbol.dispose]();
-    this.#expiry?.[Symbol.dispose]();
+    this.#status.stop();
     logger.info(`Stopping worker at ${this.address}`);
     this.driver.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
     await this.#listener.close();
-    await this.#unregister();
+    await this.scheduler.unregister();
     this.#scope.abort();
-    this.#stream.abort();
+    this.scheduler.stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
     await this.#server.close();
     await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
@@ -707,20 +486,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     if (this.#exitError === undefined) this.#finish.resolve();
     else this.#finish.reject(this.#exitError);
   }
-
-  /** Unregisters, so that the scheduler does not count the exit as a crash. */
-  async #unregister(): Promise<void> {
-    if (!this.#isRegistered || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
-    await sendClosingMessage(this.schedulerAddress, this.#platform.clock, async (signal) => {
-      const request = { address: this.address, stimulus_id: `worker-close-${this.name}` };
-      await this.#pool.call(this.schedulerAddress, SCHEDULER_OPERATIONS.unregister, request, signal);
-      await this.#stream.end(signal);
-    });
-  }
-}
-
-function reasonOfLoss(cause: unknown): string {
-  return cause === undefined ? "it closed the connection" : messageOf(cause);
 }
 
 /** Logs the start-up banner, in the format of Dask's workers. `memory` is the formatted memory limit. */

@@ -29,7 +29,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "security/x509/strict_der.ts Fault",
     "storage/requests.ts TransientError",
     "worker/executor/reschedule.ts InputsSkipped",
-    "worker/worker_server.ts Restarted",
+    "worker/registration/scheduler_connection.ts Restarted",
   ],
   "is matched by its code, which the manual lists": ["security/tls_errors.ts TlsRefusedError"],
   "becomes an exit code or a status of HTTP": [

@@ -165,7 +165,7 @@ export class WorkerMember {
     await this.#worker.finished.catch((error) => {
       if (journal?.isOver !== true) throw error;
     });
-    const { lost } = this.#worker;
+    const { lost } = this.#worker.scheduler;
     const isListed = journal !== undefined && !journal.mayHaveMissed(joined) && !this.#isExcused;
     check(lost === undefined || !isListed, () => `${role.name} can't rejoin: ${lost?.message}`);
     this.#end();
