@@ -3,6 +3,7 @@
  * that come back. The result of an instruction becomes the next stimulus.
  */
 
+import { crc32 } from "node:zlib";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { FailureLog } from "./failure_log.ts";
 import { functionName } from "../../protocol/messages/types/function_name.ts";
@@ -29,7 +30,6 @@ import { encodePickle } from "../../protocol/pickle/encode.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { Results } from "../../comm/rpc/gather_from_workers.ts";
 import type { Actors } from "../actors/actors.ts";
-import { bandwidthAfter } from "./bandwidth.ts";
 import type {
   ExecutionFailure,
   ExecutionOutcome,
@@ -44,7 +44,6 @@ import { bytesText } from "../../internal/units.ts";
 import { receivingBytes, SIGNIFICANT_BYTES } from "../../runtime/memory/policy.ts";
 import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { FineMetrics } from "./fine_metrics.ts";
-import { checksumOf } from "./result_checksum.ts";
 import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
@@ -60,6 +59,13 @@ import type { TaskSpans } from "./task_spans.ts";
 import { TimeProfile } from "./task_duration_profile.ts";
 
 const logger = getLogger("distributed.worker");
+
+/** Transfers up to this size are dominated by latency, and don't count for the bandwidth. */
+const LATENCY_BOUND_BYTES = 1_000_000;
+/** Weight of the latest transfer in the moving average. */
+const BANDWIDTH_WEIGHT = 0.05;
+/** Lower bound on a transfer's measured duration, in seconds. */
+const TRANSFER_SECONDS_MIN = 0.001;
 
 /** The error message for a task that requests its own permissions on a worker without a sandbox. */
 const NO_SANDBOX =
@@ -659,4 +665,29 @@ function pickledName(typename: string): Uint8Array {
     if (pickledNames.size < 1000) pickledNames.set(typename, pickled);
   }
   return pickled;
+}
+
+/**
+ * Estimates the bandwidth from other workers, by which the scheduler decides whether a task is worth moving.
+ * Source: `_update_metrics_received_data` in `distributed/worker.py`.
+ *
+ * Updates the moving average `before`, in bytes per second, with one transfer.
+ */
+function bandwidthAfter(before: number, seconds: number, nbytes: number): number {
+  if (nbytes <= LATENCY_BOUND_BYTES) return before;
+  return before + BANDWIDTH_WEIGHT * (nbytes / Math.max(seconds, TRANSFER_SECONDS_MIN) - before);
+}
+
+/**
+ * Returns the checksum by which the scheduler compares a recomputed result with the lost one: the one that
+ * its header states (`compareBy`), or else the CRC-32 of its frames. It is a signed 32-bit integer, which V8
+ * stores without an allocation.
+ */
+function checksumOf({ header, frames }: Serialized): number { // hot: per task
+  const stated = header["checksum"];
+  if (typeof stated === "number") return stated | 0;
+  let sum = 0;
+  // For an empty array, `crc32` may return 0 instead of its second argument.
+  for (const frame of frames) if (frame.length > 0) sum = crc32(frame, sum);
+  return sum | 0;
 }

@@ -15,15 +15,27 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { RESTART, WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { PyObject } from "../../protocol/pickle/decode.ts";
-import { EVAL } from "../../protocol/pickle/function_from_source.ts";
+import { EVAL, pythonConstants } from "../../protocol/pickle/function_from_source.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { Executor } from "../executor/executor.ts";
+import { DENO_TASK_PY } from "../../protocol/messages/types/embedded.generated.ts";
+import { LOOSE_ANNOTATION } from "../../protocol/messages/types/opaque_deno_task.ts";
 import { DaskTaskDecoder } from "./task_decoder.ts";
-import { PLUGIN } from "./plugin_source.ts";
+import { SCHEDULER_PLUGIN_PY } from "./embedded.generated.ts";
 
 const logger = getLogger("distributed.worker");
+
+const SOURCE = pythonConstants({ LOOSE_ANNOTATION }) + DENO_TASK_PY + SCHEDULER_PLUGIN_PY;
+
+/**
+ * A Python expression that evaluates to the plugin of `scheduler_plugin.py`. The source is sent with the
+ * request, so nothing has to be installed on Dask's scheduler.
+ */
+const PLUGIN = `(lambda source, names: (exec(source, names), names["DenoWorkers"])[1]())(${
+  JSON.stringify(SOURCE)
+}, {"__name__": "deno_workers"})`;
 
 /** Name of the scheduler plugin. The scheduler keeps one plugin per name. */
 const PLUGIN_NAME = "deno-workers";

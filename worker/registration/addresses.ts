@@ -2,15 +2,17 @@
 
 import {
   addressHost,
+  formatAddress,
   formatHostPort,
   isWildcard,
   parseAddress,
   splitAddress,
+  withBrackets,
 } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { AddressError } from "../../comm/core/errors.ts";
 import { addressInUse } from "../../comm/core/listen.ts";
-import { resolveAddress } from "../../comm/core/host_resolution.ts";
+import { isLoopback, resolveAddress } from "../../comm/core/host_resolution.ts";
 import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
 import {
   type DefaultScheme,
@@ -27,9 +29,13 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Server } from "../../comm/rpc/server.ts";
-import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { WorkerOptions } from "../driver/options.ts";
-import { announcedHost } from "./announced_host.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -195,4 +201,46 @@ function allInUse(first: string, last: number, cause: unknown): Error {
 
 function isAddressInUse(error: unknown): boolean {
   return error instanceof Deno.errors.AddrInUse || (error as { code?: unknown }).code === "EADDRINUSE";
+}
+
+/**
+ * Returns the address of the interface that leads to the scheduler. If that is loopback, although the
+ * scheduler also serves other machines, returns the address at which those reach this machine.
+ *
+ * @param comm The connection to the scheduler, before the registration.
+ */
+async function announcedHost(comm: Comm, signal: AbortSignal | undefined): Promise<string> {
+  const local = addressHost(comm.localAddress);
+  if (!isLoopback(local)) return local;
+  for (const host of await outerHosts(comm, signal)) {
+    const ip = await ownAddress(host, signal);
+    if (ip !== undefined) return ip;
+  }
+  return local;
+}
+
+async function outerHosts(comm: Comm, signal: AbortSignal | undefined): Promise<readonly string[]> {
+  try {
+    if (!isPython(comm.peerInfo)) return await call(comm, SCHEDULER_OPERATIONS.outer_hosts, {}, signal);
+    return [addressHost((await call(comm, SCHEDULER_OPERATIONS.identity, {}, signal)).address)];
+  } catch (error) {
+    // The request is blocked, or the peer is no scheduler, which the registration reports.
+    if (error instanceof RpcError || error instanceof MessageError) return [];
+    throw error;
+  }
+}
+
+/** Returns the IP address of `host` if this process can listen on it, and it is not loopback. */
+async function ownAddress(host: string, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const isPermitted = (name: string) => runtime.may({ name: "net", host: withBrackets(name) });
+  try {
+    if (!isPermitted(host)) return undefined;
+    const ip = addressHost(await resolveAddress(formatAddress("tcp", host), signal));
+    if (isLoopback(ip) || !isPermitted(ip)) return undefined;
+    Deno.listen({ hostname: ip, port: 0 }).close(); // listing the interfaces would need --allow-sys
+    return ip;
+  } catch {
+    signal?.throwIfAborted();
+    return undefined; // the name is unknown here, or belongs to another machine, such as a proxy
+  }
 }

@@ -18,12 +18,11 @@
  * - send `tick` at the next deadline.
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../runtime/machine/story.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { heldThreads, reportThreads } from "./cancelled_runs.ts";
-import { ensureComputing } from "./ensure_computing.ts";
 import { nextDeadline } from "./timers.ts";
 import type { Instruction } from "./instruction.ts";
 import { ensureCommunicating } from "./gather.ts";
@@ -31,8 +30,9 @@ import { WorkerMachine, type WorkerStateOptions } from "./state_machine_data.ts"
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
 import { handleStimulus } from "./stimulus_dispatch.ts";
 import type { Stimulus } from "./stimulus.ts";
-import { State, STATE_NAMES, type StateName, urgencyOf } from "./task_state.ts";
+import { State, STATE_NAMES, type StateName, type TaskState, urgencyOf } from "./task_state.ts";
 import { validateMachine } from "./validate.ts";
+import { transition } from "./transitions.ts";
 
 export type { WorkerStateOptions, WorkerStateSnapshot };
 
@@ -192,5 +192,39 @@ export class WorkerState {
   /** Returns a copy of the state as plain data, for dumps and tests. */
   snapshot(): WorkerStateSnapshot {
     return snapshot(this.#machine);
+  }
+}
+
+/**
+ * Sends ready tasks to the executor in priority order, as long as it has room for them. Dask calls
+ * `_ensure_computing` during transitions. Here it runs after all of them, so that the newly ready task with
+ * the highest priority starts first.
+ */
+function ensureComputing(m: WorkerMachine): void { // hot: per batch
+  if (!m.running) return;
+  let ts = m.nextReady();
+  if (ts === undefined) return;
+  if (urgencyOf(ts) < m.leastUrgent) withdrawFor(m, ts);
+  for (; ts !== undefined && m.hasSlotFor(ts); ts = m.nextReady()) {
+    m.takeSlot(ts);
+    transition(m, ts, State.EXECUTING, null);
+    assertTask(ts.state === State.EXECUTING, ts, "was given a slot, but is not executing");
+  }
+}
+
+/**
+ * Withdraws the queued tasks that have a lower user priority than `urgent` from the executor. Each thread has
+ * a queue of short tasks, and `urgent` would otherwise wait for all of them. Tasks that have started are not
+ * affected.
+ */
+function withdrawFor(m: WorkerMachine, urgent: TaskState): void {
+  assert(
+    urgencyOf(urgent) < m.leastUrgent,
+    "Tasks are being withdrawn for a task that does not have a higher priority",
+  );
+  m.leastUrgent = urgencyOf(urgent);
+  for (const ts of m.executing) {
+    if (ts.state !== State.EXECUTING || urgencyOf(ts) <= m.leastUrgent) continue;
+    m.instructions.push({ op: "withdraw", key: ts.key });
   }
 }

@@ -27,7 +27,9 @@ import {
   reportFrom,
 } from "./ipc_messages.ts";
 import { Pipes } from "./pipes.ts";
-import { maxMemory, plausibleUsage } from "./usage_validation.ts";
+
+/** Size of a process's address space, in bytes. */
+const ADDRESSABLE = 2 ** 47;
 
 /** Milliseconds that a process gets to export its spans before it is killed. */
 const EXPORT_MS = 2000;
@@ -287,4 +289,38 @@ function writeAll(bytes: Uint8Array): void {
   } catch {
     // Ignore the error: a closed stderr must not crash the worker.
   }
+}
+
+/**
+ * Returns the most bytes a process can use: `limit` if nonzero, else the machine's memory, if it may be
+ * queried.
+ */
+function maxMemory(limit: number): number {
+  if (limit > 0) return limit;
+  const { state } = Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" });
+  return state === "granted" ? Deno.systemMemoryInfo().total : ADDRESSABLE;
+}
+
+/**
+ * Returns the reported usage `given`, which a task could have forged, with each impossible figure replaced by
+ * its value in `before`.
+ *
+ * @param most See {@linkcode maxMemory}.
+ * @param seconds Seconds since the process started.
+ */
+function plausibleUsage(
+  given: ProcessUsage,
+  before: ProcessUsage,
+  most: number,
+  seconds: number,
+): ProcessUsage {
+  // The limit on CPU time is generous: a container with 1.9 cores reports only 1 core, and the process may
+  // have started before `seconds` began to count.
+  const mostSeconds = 2 * navigator.hardwareConcurrency * (seconds + 1);
+  const isMemory = given.memory >= 0 && given.memory <= most;
+  const isTime = given.cpuSeconds > before.cpuSeconds && given.cpuSeconds <= mostSeconds;
+  return {
+    memory: isMemory ? given.memory : before.memory,
+    cpuSeconds: isTime ? given.cpuSeconds : before.cpuSeconds,
+  };
 }

@@ -1,12 +1,19 @@
 /** The executor that runs tasks in threads of the worker's process. */
 
-import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
+import {
+  mergeProfiles,
+  NO_PROFILE,
+  type Profile,
+  type Profiled,
+} from "../../../protocol/messages/types/profile.ts";
 import type { ExecutorOptions } from "../executor.ts";
 import { type RunnerHost, SupervisedExecutor } from "../runners/supervised_executor.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { ExecutorThread, type ThreadOptions } from "./executor_thread.ts";
 import { ENTRY } from "./launch.ts";
-import { StackHistory } from "./profile_history.ts";
+
+/** Maximum number of one-second buckets that are kept. */
+const HISTORY_MAX = 3600;
 
 /** Options of {@linkcode ThreadExecutor}. */
 export interface ThreadExecutorOptions extends ExecutorOptions {
@@ -72,5 +79,32 @@ export class ThreadExecutor extends SupervisedExecutor<ExecutorThread> {
 
   stacks(asked: Profiled): Profile | undefined {
     return this.#stacks?.between(asked);
+  }
+}
+
+/**
+ * The profiler's call trees, by the second in which they were reported.
+ */
+class StackHistory {
+  readonly #seconds = new Map<number, Profile>();
+
+  /** Adds a thread's samples, reported at `time` (seconds since the epoch). */
+  add(time: number, stacks: Profile): void {
+    const second = Math.floor(time);
+    this.#seconds.set(second, mergeProfiles([this.#seconds.get(second) ?? NO_PROFILE, stacks]));
+    const [oldest] = this.#seconds.keys();
+    if (this.#seconds.size > HISTORY_MAX && oldest !== undefined) this.#seconds.delete(oldest);
+  }
+
+  /** Returns the merged call tree between two times. `key` selects one function by name; null selects all. */
+  between({ start, stop, key }: Profiled): Profile {
+    const meant = this.#seconds.entries().filter(([second]) => {
+      return second >= Math.floor(start ?? -Infinity) && second <= (stop ?? Infinity);
+    });
+    const all = mergeProfiles([NO_PROFILE, ...meant.map(([, stacks]) => stacks)]);
+    if (key === null) return all;
+    const own = Object.entries(all.children).filter(([, { description }]) => description.name === key);
+    const count = own.reduce((sum, [, child]) => sum + child.count, 0);
+    return { ...all, count, children: Object.fromEntries(own) };
   }
 }

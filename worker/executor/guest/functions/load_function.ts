@@ -32,13 +32,24 @@ import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
 import { Group, loadClosure, named, type Part } from "./closure_function.ts";
 import { findStopCheck, fusedFunction } from "./fused_function.ts";
-import { type Imported, importerOf, isClass } from "./import_function.ts";
+import {
+  allChecks,
+  type Imported,
+  importerOf,
+  isClass,
+  type Located,
+  prepareImport,
+} from "./import_function.ts";
 import { importBagFunction, importOwnExport } from "./bag_function.ts";
 import { FunctionLoadError } from "./load_error.ts";
-import { withSpecifiers } from "./resolved_specifiers.ts";
 import { ProgramClasses } from "./task_classes.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "../guards/cancellation_checks.ts";
+
+/**
+ * An entry of the field `specifiers`: the offsets of a literal in the source, and the module that it names.
+ */
+type Specifier = readonly [start: number, end: number, target: Fields];
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;
@@ -386,4 +397,40 @@ function evaluate(
     const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     throw new FunctionLoadError(`Cannot load function "${name}": ${reason}`, { cause });
   }
+}
+
+/**
+ * Replaces the bare specifiers in a function's source by what they mean in the client program.
+ *
+ * Returns the fields of a body of kind `source`, with its `specifiers` applied to `source` and `stops`.
+ *
+ * @throws {FunctionLoadError} If the body is damaged, or a module can't be prepared.
+ */
+async function withSpecifiers(
+  fields: Fields,
+): Promise<{ readonly fields: Fields } & Pick<Imported, "check">> {
+  const { specifiers = [], source: given, stops: places } = fields;
+  if (!Array.isArray(specifiers) || !specifiers.every(isSpecifier)) {
+    throw new FunctionLoadError(`Cannot load a function: its field "specifiers" is damaged`);
+  }
+  if (typeof given !== "string") return { fields };
+  let source = given;
+  let stops = isStopPoints(places, source.length) ? places : [];
+  const modules: Located[] = [];
+  // Replace from the end, so that the earlier offsets stay valid.
+  for (const [start, end, target] of specifiers.toReversed()) {
+    const module = await prepareImport(target);
+    modules.push(module);
+    const literal = JSON.stringify(module.specifier);
+    source = source.slice(0, start) + literal + source.slice(end);
+    stops = stops.map((value, i) =>
+      i % 2 === 0 && value >= end ? value + literal.length - (end - start) : value
+    );
+  }
+  return { fields: { ...fields, source, stops }, check: allChecks(modules) };
+}
+
+function isSpecifier(entry: unknown): entry is Specifier {
+  return Array.isArray(entry) && Number.isInteger(entry[0]) && Number.isInteger(entry[1]) &&
+    isRecord(entry[2]);
 }

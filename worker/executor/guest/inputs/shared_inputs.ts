@@ -9,13 +9,13 @@
  * - Views of the stored typed arrays, with no copy at all. Only allow-listed functions get those.
  */
 
+import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
 import type { Ledger } from "../../../../runtime/memory/ledger.ts";
 import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_access_mode.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
-import { watchAdditions } from "./added_builtin_properties.ts";
 import type { Builtins } from "../guards/restore_builtins.ts";
 import { InputCache } from "./input_cache.ts";
 import { measureInput } from "./input_size.ts";
@@ -25,6 +25,33 @@ import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { RepeatedDecoding } from "./repeated_decode_warning.ts";
 import type { TaskSettings } from "../../task_settings.ts";
+
+const { getPrototypeOf, ownKeys } = Reflect;
+
+/**
+ * One sample value of each built-in class that a task with shared inputs can use. The prototypes of these
+ * values are watched for added properties.
+ */
+const EXAMPLES: readonly unknown[] = [
+  ...[
+    [],
+    new Map(),
+    new Set(),
+    new Date(),
+    / /,
+    "",
+    0,
+    0n,
+    true,
+    () => {},
+    new RangeError(),
+    new TypeError(),
+  ],
+  ...[[].values(), new Map().values(), new Set().values(), Buffer.alloc(0), new DataView(new ArrayBuffer(0))],
+  ...[ArrayBuffer, BigInt64Array, BigUint64Array, Float16Array, Float32Array, Float64Array, Int8Array]
+    .map((Class) => new Class(0)),
+  ...[Int16Array, Int32Array, Uint8ClampedArray, Uint16Array, Uint32Array].map((Class) => new Class(0)),
+];
 
 /** Part of the thread's heap that cached inputs may take. */
 const HEAP_PART = 1 / 4;
@@ -204,4 +231,22 @@ function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Se
   throw new Error(
     `Task "${key}" cannot run, because another task has changed an input that both tasks share: ${advice}`,
   );
+}
+
+/**
+ * Notices properties that tasks add to the built-ins which `analysis/functions/sharing_allow_list.ts` relies
+ * on. Libraries do that, and such additions stay. But an added getter, or a method such as
+ * `Array.prototype.trim`, might change the input on which it is used.
+ *
+ * Returns a function that tells whether a property has been added since this call.
+ */
+function watchAdditions(): () => boolean {
+  const owners = new Set<object>([Math]);
+  for (const example of EXAMPLES) {
+    for (let at = getPrototypeOf(Object(example)); at !== null; at = getPrototypeOf(at)) {
+      owners.add(at).add(at.constructor);
+    }
+  }
+  const counts = Array.from(owners, (owner) => ({ owner, count: ownKeys(owner).length }));
+  return () => counts.some(({ owner, count }) => ownKeys(owner).length !== count);
 }
