@@ -32,7 +32,7 @@ import type { Diagnostics } from "./monitoring/diagnostics.ts";
 import { TRANSFER_SHARE } from "../runtime/memory/policy.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
-import { LARGE_BYTES, Transfers } from "./driver/outgoing_transfers.ts";
+import { LARGE_BYTES, OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import type { WorkerPlugins } from "./worker_plugins.ts";
 
 /** Answer to `ping`. */
@@ -108,7 +108,7 @@ export function workerOperations(
   worker: () => ServedWorker | undefined,
   takeData: (data: ReadonlyMap<Key, Serialized>, sender?: Comm) => Omit<UpdateWorkerDataReply, "status">,
   transfersMax: number,
-  transfers: Transfers = new Transfers(systemClock),
+  transfers: OutgoingTransfers = new OutgoingTransfers(systemClock),
 ): Handlers<typeof WORKER_OPERATIONS> {
   const started = (): ServedWorker => {
     const found = worker();
@@ -189,7 +189,7 @@ const SMALL_TRANSFERS_BYTES = 16 * 2 ** 20;
 class DataServer {
   #store: Store;
   #transfersMax: number;
-  #transfers: Transfers;
+  #transfers: OutgoingTransfers;
   /** Number of transfers waiting for a disk read. Their sizes are not counted yet. */
   #reading = 0;
   #memoryLimit: () => number | null | undefined;
@@ -197,7 +197,7 @@ class DataServer {
   constructor(
     store: Store,
     transfersMax: number,
-    transfers: Transfers,
+    transfers: OutgoingTransfers,
     memoryLimit: () => number | null | undefined,
   ) {
     this.#memoryLimit = memoryLimit;

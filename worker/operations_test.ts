@@ -11,7 +11,7 @@ import type { GetDataReply } from "../protocol/messages/requests/data_transfer.t
 import type { Comm } from "../comm/core/comm.ts";
 import { connect } from "../comm/core/connect.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
-import { Transfers } from "./driver/outgoing_transfers.ts";
+import { OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import { LaterStore } from "../tests/support/worker/later_store.ts";
 import { ManualClock } from "../tests/support/manual_clock.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
@@ -28,7 +28,7 @@ Deno.test("workerOperations: get_data serves others again when peers that never 
     name: "Worker",
     operations: serve(
       WORKER_OPERATIONS,
-      workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1, new Transfers(clock)),
+      workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1, new OutgoingTransfers(clock)),
     ),
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -70,7 +70,7 @@ Deno.test("workerOperations: get_data gives a large result to few workers at onc
     () => undefined,
     () => ({ nbytes: {} }),
     50,
-    new Transfers(clock),
+    new OutgoingTransfers(clock),
   );
   await using server = new Server({ name: "Worker", operations: serve(WORKER_OPERATIONS, operations) });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -105,7 +105,7 @@ Deno.test("workerOperations: get_data gives a large result to few workers at onc
 Deno.test("workerOperations: get_data reads nothing from disk for a worker that has to wait", async () => {
   const store = new LaterStore();
   store.set("x" as Key, serializeValue("value"));
-  const transfers = new Transfers(new ManualClock());
+  const transfers = new OutgoingTransfers(new ManualClock());
   for (const _ of [1, 2]) transfers.admit("x" as Key, 2 ** 26);
   const { get_data } = workerOperations(store, () => undefined, () => ({ nbytes: {} }), 50, transfers);
   const who = "tcp://10.0.0.1:1" as Address;
@@ -118,7 +118,7 @@ Deno.test("workerOperations: get_data reads nothing from disk for a worker that 
 Deno.test("workerOperations: get_data serves more peers at once if all transfers are small and from memory", async () => {
   async function served(store: Store, nbytes: number): Promise<number> {
     store.set("x" as Key, serializeValue(new Uint8Array(nbytes)));
-    const transfers = new Transfers(new ManualClock());
+    const transfers = new OutgoingTransfers(new ManualClock());
     const operations = workerOperations(store, () => undefined, () => ({ nbytes: {} }), 3, transfers);
     await using server = new Server({ name: "Worker", operations: serve(WORKER_OPERATIONS, operations) });
     const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -185,7 +185,13 @@ Deno.test("workerOperations: get_data waits for spilled results, and holds them 
   store.set("x" as Key, serializeValue("value"));
   const operations = serve(
     WORKER_OPERATIONS,
-    workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1, new Transfers(new ManualClock())),
+    workerOperations(
+      store,
+      () => undefined,
+      () => ({ nbytes: {} }),
+      1,
+      new OutgoingTransfers(new ManualClock()),
+    ),
   );
   await using server = new Server({ name: "Worker", operations });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");

@@ -25,7 +25,7 @@ import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { chooseExecutor, executorKindOf } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
-import { Transfers } from "./driver/outgoing_transfers.ts";
+import { OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import type { StartExecutor } from "./executor/executor.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
@@ -73,7 +73,7 @@ export async function startWorkerShell(
   const comm = await search.reach();
   stack.defer(() => comm.abort());
 
-  const transfers = new Transfers(platform.clock);
+  const transfers = new OutgoingTransfers(platform.clock);
   const handlers = workerOperations(
     store,
     () => self.shell,

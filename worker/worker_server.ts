@@ -49,7 +49,7 @@ import { RETIRE_TIMEOUT_MS, type WorkerOptions, type WorkerSettings } from "./dr
 import type { SystemMonitor } from "./driver/system_monitor.ts";
 import { WorkerDriver } from "./driver/driver.ts";
 import type { WorkerMetricSources } from "./monitoring/prometheus.ts";
-import { RunThreads } from "./actors/client_run_threads.ts";
+import { ClientRunThreads } from "./actors/client_run_threads.ts";
 import { SchedulerConnection } from "./registration/scheduler_connection.ts";
 import { WorkerInfoReporter } from "./registration/worker_info.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
@@ -57,7 +57,7 @@ import { StatusReporter } from "./registration/status_reporter.ts";
 import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
-import type { Transfers } from "./driver/outgoing_transfers.ts";
+import type { OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import { JOURNAL_WAIT_MS } from "../protocol/messages/types/journal.ts";
 
 const logger = getLogger("distributed.worker");
@@ -110,7 +110,7 @@ export interface WorkerResources {
   /** TLS credentials of the worker and its tasks. */
   readonly credentials: WorkerCredentials;
   /** Counts outgoing transfers. */
-  readonly transfers: Transfers;
+  readonly transfers: OutgoingTransfers;
   /** Runs tasks. */
   readonly executor: Executor;
   /** Starts further executors, for actors and `Client.run`. */
@@ -158,8 +158,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #nanny: Address | null;
   readonly #onRegistered: WorkerParts["onRegistered"];
   readonly #credentials: Credentials;
-  readonly #transfers: Transfers;
-  readonly #runThreads: RunThreads;
+  readonly #transfers: OutgoingTransfers;
+  readonly #runThreads: ClientRunThreads;
   readonly #status: StatusReporter;
   /** Undefined without TLS. */
   readonly #context: CommOptions["context"];
@@ -192,7 +192,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     });
     this.#credentials = resources.credentials.own;
     this.#transfers = resources.transfers;
-    this.#runThreads = new RunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
+    this.#runThreads = new ClientRunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
     this.#nanny = parts.nanny ?? null;
     this.#onRegistered = parts.onRegistered;
     this.address = resources.contact;

@@ -26,7 +26,7 @@ class Run {
   /** Number of different values. */
   readonly #values: number;
   /** Longest pause of a program, in milliseconds. */
-  readonly #pace: number;
+  readonly #stepMs: number;
   #tasks = 0;
   #isOver = false;
 
@@ -34,7 +34,7 @@ class Run {
     this.#cluster = cluster;
     this.#random = new Random(cluster.seed);
     this.#values = this.#random.pick([1, 2]);
-    this.#pace = this.#random.pick([5, 20, 60]);
+    this.#stepMs = this.#random.pick([5, 20, 60]);
   }
 
   async play(): Promise<void> {
@@ -98,8 +98,8 @@ class Run {
     return { workers: [this.#random.pick(STAYING)] };
   }
 
-  #pause(paces = 1): Promise<void> {
-    return this.#cluster.advance(this.#random.next() * this.#pace * paces);
+  #pause(steps = 1): Promise<void> {
+    return this.#cluster.advance(this.#random.next() * this.#stepMs * steps);
   }
 }
 

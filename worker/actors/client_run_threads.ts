@@ -53,7 +53,7 @@ type QueueEnd = "oldest" | "latest";
  * thread is kept. If none is idle, calls queue. Unless the running calls are finishing quickly, further
  * threads then start one at a time, until the queue is empty or the memory limit allows no more.
  */
-export class RunThreads {
+export class ClientRunThreads {
   readonly #startExecutor: StartExecutor;
   readonly #clock: Pick<Clock, "now" | "timer">;
   /** Runs the starting and stopping of threads. */

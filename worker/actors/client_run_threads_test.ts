@@ -4,7 +4,7 @@ import { deserializeValue, serializeArguments, serializeValue } from "../../prot
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { Executor, StartExecutor } from "../executor/executor.ts";
 import { ThreadExecutor } from "../executor/threads/thread_executor.ts";
-import { RunThreads } from "./client_run_threads.ts";
+import { ClientRunThreads } from "./client_run_threads.ts";
 
 /** A pool of real threads, with a clock that the test controls. */
 class Fixture implements AsyncDisposable {
@@ -13,7 +13,7 @@ class Fixture implements AsyncDisposable {
   starts = 0;
   /** Called before each thread start. */
   beforeStart: () => unknown = () => {};
-  readonly threads: RunThreads;
+  readonly threads: ClientRunThreads;
   #ends = 0;
   #onEnd: (ends: number) => void = () => {};
 
@@ -26,7 +26,7 @@ class Fixture implements AsyncDisposable {
       executor.close = () => close().finally(() => this.#onEnd(++this.#ends));
       return executor;
     };
-    this.threads = new RunThreads(start, this.clock, memoryLimit);
+    this.threads = new ClientRunThreads(start, this.clock, memoryLimit);
   }
 
   /** Returns the result, or `"error"`. */
@@ -64,7 +64,7 @@ const count = () => {
 
 const endless = () => new Promise(() => {});
 
-Deno.test("RunThreads reuses one thread for consecutive calls, until it is 30 s old", async () => {
+Deno.test("ClientRunThreads reuses one thread for consecutive calls, until it is 30 s old", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   assertEquals(await fixture.run(() => Promise.reject(new RangeError("too far"))), "error");
@@ -77,7 +77,7 @@ Deno.test("RunThreads reuses one thread for consecutive calls, until it is 30 s 
   assertEquals([await fixture.run(count), await fixture.run(count)], [2, 1], "it grew old in a call");
 });
 
-Deno.test("RunThreads does not queue a call behind an endless one, and stops the thread of an aborted call", async () => {
+Deno.test("ClientRunThreads does not queue a call behind an endless one, and stops the thread of an aborted call", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   const controller = new AbortController();
@@ -90,7 +90,7 @@ Deno.test("RunThreads does not queue a call behind an endless one, and stops the
   assertEquals(fixture.clock.timers.size, 0);
 });
 
-Deno.test("RunThreads shares threads among concurrent calls, and starts them one at a time", async () => {
+Deno.test("ClientRunThreads shares threads among concurrent calls, and starts them one at a time", async () => {
   await using fixture = new Fixture();
   await fixture.run(count);
   const slowStart = Promise.withResolvers<void>();
@@ -108,7 +108,7 @@ Deno.test("RunThreads shares threads among concurrent calls, and starts them one
   }
 });
 
-Deno.test("RunThreads starts no extra thread for short calls, until one of them hangs", async () => {
+Deno.test("ClientRunThreads starts no extra thread for short calls, until one of them hangs", async () => {
   const clock = new ManualClock();
   const result = serializeValue(null);
   const ends: (() => void)[] = [];
@@ -120,7 +120,7 @@ Deno.test("RunThreads starts no extra thread for short calls, until one of them 
       ends.push(() => onOutcomes([{ kind: "success", result, start: 1, stop: 1 } as never]));
     return { execute, addFunction: () => {}, close: () => Promise.resolve() } as unknown as Executor;
   };
-  const threads = new RunThreads(start, clock);
+  const threads = new ClientRunThreads(start, clock);
   const request = { op: "run", body: functionBody(count).body, args: serializeArguments([]) } as const;
   const calls = Array.from({ length: 20 }, () => threads.run(request, new AbortController().signal));
   const startsAfter = async (times: number, act: () => void) => {
@@ -140,7 +140,7 @@ Deno.test("RunThreads starts no extra thread for short calls, until one of them 
   await Promise.all([...calls, threads.close()]);
 });
 
-Deno.test("RunThreads gives a new thread to the newest call first, ahead of endless ones", async () => {
+Deno.test("ClientRunThreads gives a new thread to the newest call first, ahead of endless ones", async () => {
   await using fixture = new Fixture();
   const controller = new AbortController();
   const { promise: thirdStart, resolve } = Promise.withResolvers<void>();
@@ -167,7 +167,7 @@ async function takeAll(
   return ends;
 }
 
-Deno.test("RunThreads has four threads on a small worker, and queues further calls", async () => {
+Deno.test("ClientRunThreads has four threads on a small worker, and queues further calls", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   const [first, others] = [new AbortController(), new AbortController()];
   const ends = await takeAll(fixture, first.signal, others.signal);
@@ -181,7 +181,7 @@ Deno.test("RunThreads has four threads on a small worker, and queues further cal
   await Promise.all(ends);
 });
 
-Deno.test("RunThreads rejects a queued call after 30 s, or when the worker closes", async () => {
+Deno.test("ClientRunThreads rejects a queued call after 30 s, or when the worker closes", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   const controller = new AbortController();
   const ends = await takeAll(fixture, controller.signal, controller.signal);
@@ -207,7 +207,7 @@ Deno.test("RunThreads rejects a queued call after 30 s, or when the worker close
   await Promise.all(ends);
 });
 
-Deno.test("RunThreads does not count expired or unneeded threads against its limit", async () => {
+Deno.test("ClientRunThreads does not count expired or unneeded threads against its limit", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   for (let round = 0; round < 5; round++) {
     await fixture.run(count);
@@ -221,7 +221,7 @@ Deno.test("RunThreads does not count expired or unneeded threads against its lim
   }
 });
 
-Deno.test("RunThreads fails only one call when a thread fails to start", async () => {
+Deno.test("ClientRunThreads fails only one call when a thread fails to start", async () => {
   await using fixture = new Fixture();
   fixture.beforeStart = () => fixture.starts === 1 && Promise.reject(new RangeError("no memory"));
   const [first, second] = [fixture.run(count), fixture.run(count)];
@@ -229,7 +229,7 @@ Deno.test("RunThreads fails only one call when a thread fails to start", async (
   assertEquals(await second, 1);
 });
 
-Deno.test("RunThreads isolates the next call from one that exits or breaks its thread", async () => {
+Deno.test("ClientRunThreads isolates the next call from one that exits or breaks its thread", async () => {
   await using fixture = new Fixture();
   assertEquals(await fixture.run(() => Deno.exit(1)), "error");
   assertEquals(await fixture.run(count), 1);
@@ -237,7 +237,7 @@ Deno.test("RunThreads isolates the next call from one that exits or breaks its t
   assertEquals(await fixture.run(() => [1].map((x) => x + 1)), [2]);
 });
 
-Deno.test("RunThreads stops a thread whose call finishes after the worker has closed", async () => {
+Deno.test("ClientRunThreads stops a thread whose call finishes after the worker has closed", async () => {
   await using fixture = new Fixture();
   const waiting = assertRejects(() => fixture.run(count), Error, "is closing");
   const late = fixture.run(count);

@@ -8,7 +8,7 @@ import { tlsSides } from "../../tests/support/network/comm_pair.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { RuledPki } from "../../tests/support/pki/authorization_rules.ts";
 import type { ProxyMessage } from "../executor/connection_proxy.ts";
-import { TaskConnections } from "../executor/guest/proxied_connections.ts";
+import { ProxiedConnections } from "../executor/guest/proxied_connections.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import { TaskCredentials } from "./task_credentials.ts";
@@ -18,7 +18,7 @@ import { TaskConnectionProxy } from "./task_connection_proxy.ts";
 function joined(
   permissions?: Permissions,
   options: CommOptions = {},
-): { readonly connections: TaskConnections; readonly server: TaskConnectionProxy } {
+): { readonly connections: ProxiedConnections; readonly server: TaskConnectionProxy } {
   const soon = (take: (message: ProxyMessage) => void) => (message: ProxyMessage) => {
     const moved = structuredClone(message, { transfer: message.kind === "bytes" ? [message.bytes] : [] });
     queueMicrotask(() => take(moved));
@@ -28,7 +28,7 @@ function joined(
     soon((message) => connections.handle(message)),
     permissions && { permissions, isChosen: false },
   );
-  const connections = new TaskConnections(soon((message) => server.handle(message)));
+  const connections = new ProxiedConnections(soon((message) => server.handle(message)));
   return { connections, server };
 }
 
@@ -46,7 +46,7 @@ function listen(serve: (conn: Deno.Conn) => Promise<void>): AsyncDisposable & { 
   return { address: `tcp://127.0.0.1:${listener.addr.port}`, [Symbol.asyncDispose]: dispose };
 }
 
-Deno.test("TaskConnections carries bytes both ways in order, and sees the peer close", async () => {
+Deno.test("ProxiedConnections carries bytes both ways in order, and sees the peer close", async () => {
   await using echo = listen(async (conn) => {
     const buffer = new Uint8Array(65_536);
     for (let left = 3_000_000; left > 0;) {
@@ -81,14 +81,14 @@ async function untilGone(conn: Deno.Conn): Promise<void> {
 /** A task's connection, for which the test plays the worker. */
 async function played() {
   const posted: ProxyMessage["kind"][] = [];
-  const connections = new TaskConnections(({ kind }) => posted.push(kind));
+  const connections = new ProxiedConnections(({ kind }) => posted.push(kind));
   const opening = connections.open("tcp://peer:1", "worker");
   const place = { hostname: "peer", port: 1 };
   connections.handle({ kind: "opened", id: 1, local: place, remote: place });
   return { connections, posted, connection: await opening };
 }
 
-Deno.test("TaskConnections batches acknowledgements of small chunks, and reads all data before an error", async () => {
+Deno.test("ProxiedConnections batches acknowledgements of small chunks, and reads all data before an error", async () => {
   const { connections, posted, connection } = await played();
   for (let i = 0; i < 16; i++) connections.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
   connections.handle({ kind: "end", id: 1, error: "reset" });
@@ -97,7 +97,7 @@ Deno.test("TaskConnections batches acknowledgements of small chunks, and reads a
   assertEquals(posted, ["open", "taken"]);
 });
 
-Deno.test("TaskConnections waits for an acknowledgement after many chunks or many bytes", async () => {
+Deno.test("ProxiedConnections waits for an acknowledgement after many chunks or many bytes", async () => {
   for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
     const { connections, connection } = await played();
     const writes = Array.from({ length: ahead + 1 }, () => connection.write([new Uint8Array(bytes)]));
@@ -118,7 +118,7 @@ Deno.test("TaskConnectionProxy sends bytes that arrive in the same event-loop tu
   assertEquals(got, Uint8Array.of(7));
 });
 
-Deno.test("TaskConnections reports why a connection failed", async () => {
+Deno.test("ProxiedConnections reports why a connection failed", async () => {
   const { connections } = joined();
   await assertRejects(
     () => connections.open("tls://127.0.0.1:1", "scheduler"),
@@ -128,14 +128,14 @@ Deno.test("TaskConnections reports why a connection failed", async () => {
   await assertRejects(() => connections.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
 });
 
-Deno.test("TaskConnections probes a host without TLS, which would look like a rejected handshake", async () => {
+Deno.test("ProxiedConnections probes a host without TLS, which would look like a rejected handshake", async () => {
   const { connections } = joined(undefined, (await tlsSides()).client);
-  let heard: number | null | undefined;
+  let received: number | null | undefined;
   {
-    await using peer = listen(async (conn) => void (heard = await conn.read(new Uint8Array(1))));
+    await using peer = listen(async (conn) => void (received = await conn.read(new Uint8Array(1))));
     (await connections.open(peer.address.replace("tcp:", "tls:"), "machine")).abort();
   }
-  assertEquals(heard, null);
+  assertEquals(received, null);
 });
 
 Deno.test("A task's connections close on request, and with its thread", async () => {

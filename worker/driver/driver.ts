@@ -49,14 +49,14 @@ import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state
 import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import { detachedCopy, withWholeFrames } from "../memory/copy_from_message.ts";
-import type { Recycler } from "../memory/buffer_recycler.ts";
+import type { BufferRecycler } from "../memory/buffer_recycler.ts";
 import type { Store } from "../memory/store.ts";
 import type { WorkerMemory } from "../memory/worker_memory.ts";
 import { refusalOf } from "./task_admission.ts";
 import { TaskInputs, type Values } from "./task_inputs.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
-import { TimeProfile } from "./task_duration_profile.ts";
+import { TaskDurationProfile } from "./task_duration_profile.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -122,7 +122,7 @@ export class WorkerDriver {
   readonly #inputs: TaskInputs;
   /** Whether small inputs are in memory twice while a task has them, even if there is no room for that. */
   readonly #copiesInputs: boolean;
-  readonly #recycler: Recycler | undefined;
+  readonly #recycler: BufferRecycler | undefined;
   readonly #scattered: ScatteredValues;
   /**
    * The Unix time, in seconds, at which the monotonic clock read 0. Adding the monotonic clock to this value
@@ -142,7 +142,7 @@ export class WorkerDriver {
   /** Time and bytes spent, by activity and task prefix. */
   readonly fine: FineMetrics = new FineMetrics();
   /** Run times of task functions, on the scheduler's clock. */
-  readonly #profile: TimeProfile = new TimeProfile();
+  readonly #profile: TaskDurationProfile = new TaskDurationProfile();
   readonly #failures: FailureLog;
 
   constructor(parts: WorkerDriverParts) {

@@ -20,7 +20,7 @@ const READERS_MAX = 2;
 const READER_RATE = 10_000;
 
 /** Counts outgoing transfers. An overdue transfer stops counting, because its peer is unresponsive. */
-export class Transfers {
+export class OutgoingTransfers {
   readonly #clock: Clock;
   /** Number of workers that are getting each large result. */
   readonly #readers = new Map<Key, number>();

@@ -8,7 +8,7 @@ import type { WorkerStatus } from "../../protocol/messages/types/field_validator
 /**
  * A worker's status: the one that the scheduler requested, except that a running worker can pause itself.
  */
-export class Status {
+export class PauseStatus {
   readonly #onChange: (status: WorkerStatus) => void;
   /** The status that the scheduler requested. */
   #requested: WorkerStatus = "running";

@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
 import type { WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
-import { Status } from "./pause_status.ts";
+import { PauseStatus } from "./pause_status.ts";
 
-Deno.test("Status resumes after low memory only if the scheduler has not paused the worker", () => {
-  const told: WorkerStatus[] = [];
-  const status = new Status((name) => told.push(name));
+Deno.test("PauseStatus resumes after low memory only if the scheduler has not paused the worker", () => {
+  const reported: WorkerStatus[] = [];
+  const status = new PauseStatus((name) => reported.push(name));
   const after = (change: () => void): WorkerStatus[] => {
     change();
-    return told.splice(0);
+    return reported.splice(0);
   };
   assertEquals(after(() => status.setLowMemory(false)), []);
   assertEquals(after(() => status.setLowMemory(true)), ["paused"]);

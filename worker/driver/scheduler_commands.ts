@@ -57,7 +57,7 @@ interface Listed {
 }
 
 /** Dispatches commands in order. */
-export class Commands {
+export class SchedulerCommands {
   #driver: CommandTarget;
   #effects: CommandEffects;
   /** The functions that the executor has. */

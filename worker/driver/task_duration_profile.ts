@@ -14,7 +14,7 @@ const SECONDS_MIN = 0.001;
 const HISTORY_MAX = 3600;
 
 /** Accumulates the run times of a worker's tasks. */
-export class TimeProfile {
+export class TaskDurationProfile {
   /** Sample counts per function, bucketed by the second in which the run finished. */
   readonly #seconds = new Map<number, Map<string, number>>();
 

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { TimeProfile } from "./task_duration_profile.ts";
+import { TaskDurationProfile } from "./task_duration_profile.ts";
 
-Deno.test("TimeProfile counts 10 ms samples by function, and drops the oldest", () => {
-  const profile = new TimeProfile();
+Deno.test("TaskDurationProfile counts 10 ms samples by function, and drops the oldest", () => {
+  const profile = new TaskDurationProfile();
   const tree = (fields = {}) => {
     const { count, children } = profile.tree({ start: null, stop: null, key: null, ...fields });
     return [count, Object.values(children).map((child) => [child.description.name, child.count])];

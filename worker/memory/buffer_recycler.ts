@@ -36,7 +36,7 @@ interface Run {
 }
 
 /** Tracks the readers of one store's large results, and recycles buffers that have none. */
-export class Recycler {
+export class BufferRecycler {
   readonly #spares: SpareBuffers;
   /** Reader counts of the results that own their buffers exclusively. */
   readonly #readers = new WeakMap<Serialized, number>();

@@ -8,7 +8,7 @@ import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { TaskInputs } from "../driver/task_inputs.ts";
 import type { Execute } from "../state/instruction.ts";
 import { MemoryStore } from "./memory_store.ts";
-import { Recycler } from "./buffer_recycler.ts";
+import { BufferRecycler } from "./buffer_recycler.ts";
 import { SpareBuffers } from "./spare_buffers.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
@@ -26,7 +26,7 @@ function ledgerOf(bytes: number): Ledger {
   return ledger;
 }
 
-function spilling(recycler: Recycler): SpillingStore {
+function spilling(recycler: BufferRecycler): SpillingStore {
   const openFolder = () => new Promise<never>(() => {}); // spills never complete
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   return new SpillingStore({ openFolder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
@@ -34,11 +34,11 @@ function spilling(recycler: Recycler): SpillingStore {
 
 /** Whether the next task gets the memory of a result that is deleted after `use`. */
 function isReused<S extends Store>(
-  makeStore: (recycler: Recycler) => S,
+  makeStore: (recycler: BufferRecycler) => S,
   use: (store: S) => unknown,
   isSelfContained = true,
 ): boolean {
-  const recycler = new Recycler(new ManualClock(), ledgerOf(Infinity));
+  const recycler = new BufferRecycler(new ManualClock(), ledgerOf(Infinity));
   const store = makeStore(recycler);
   // like a string, it does not fill its buffer
   const result = bytesPayload(sharedMemory(SIZE + 8).subarray(0, SIZE));
@@ -55,8 +55,8 @@ const send = (store: Store) => store.take([X]) as Held;
 const begin = (store: Store) => store.recycler?.begin(Y, USE, send(store).values);
 const run = (store: Store) => [begin(store), store.recycler?.end(Y, SMALL)];
 
-Deno.test("Recycler reuses a result's buffer only if no reader can have kept a reference", () => {
-  for (const make of [(recycler: Recycler): Store => new MemoryStore(recycler), spilling]) {
+Deno.test("BufferRecycler reuses a result's buffer only if no reader can have kept a reference", () => {
+  for (const make of [(recycler: BufferRecycler): Store => new MemoryStore(recycler), spilling]) {
     assert(isReused(make, () => {}));
     assert(isReused(make, (store) => [run(store), run(store)]));
     assert(!isReused(make, () => {}, false), "it may be in the memory of another result");
@@ -66,7 +66,7 @@ Deno.test("Recycler reuses a result's buffer only if no reader can have kept a r
   }
 });
 
-Deno.test("Recycler does not reuse a result that is being written to disk", () => {
+Deno.test("BufferRecycler does not reuse a result that is being written to disk", () => {
   assert(!isReused(spilling, (store) => store.evict(SIZE)));
 });
 
@@ -75,7 +75,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   const ledger = ledgerOf(Infinity);
-  const recycler = new Recycler(clock, ledger);
+  const recycler = new BufferRecycler(clock, ledger);
   const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
   const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));
   stack.use(scope);
@@ -90,7 +90,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   return { store, recycler, ledger, scope, memory };
 }
 
-Deno.test("Recycler reuses a spilled result's buffer for a disk read", async () => {
+Deno.test("BufferRecycler reuses a spilled result's buffer for a disk read", async () => {
   await using stack = new AsyncDisposableStack();
   const { store, memory } = await withSpilled(stack);
   memory.fill(9);
@@ -99,7 +99,7 @@ Deno.test("Recycler reuses a spilled result's buffer for a disk read", async () 
   assertEquals([frame.length, [...new Set(frame)]], [SIZE, [1]]);
 });
 
-Deno.test("Recycler reuses a result that was read back only when all its readers are done", async () => {
+Deno.test("BufferRecycler reuses a result that was read back only when all its readers are done", async () => {
   for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
     await using stack = new AsyncDisposableStack();
     const { store, recycler, ledger } = await withSpilled(stack, target);
@@ -114,7 +114,7 @@ Deno.test("Recycler reuses a result that was read back only when all its readers
   }
 });
 
-Deno.test("Recycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
+Deno.test("BufferRecycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
   await using stack = new AsyncDisposableStack();
   const { store, ledger, scope, memory } = await withSpilled(stack);
   const inputs = new TaskInputs(store, scope);
@@ -125,15 +125,15 @@ Deno.test("Recycler reuses a result that was read for a task that was withdrawn 
   assertEquals(ledger.cached, memory.length);
 });
 
-Deno.test("Recycler allocates an oversized buffer for a read if the spare one is slightly too small", async () => {
+Deno.test("BufferRecycler allocates an oversized buffer for a read if the spare one is slightly too small", async () => {
   await using stack = new AsyncDisposableStack();
   const { length, buffer } = (await withSpilled(stack)).recycler.memoryFor(SIZE + 16);
   assertEquals([length, buffer.byteLength], [SIZE + 16, (SIZE + 16) * 17 / 16]);
 });
 
-Deno.test("Recycler counts the buffers that it has lent towards the cache budget", () => {
+Deno.test("BufferRecycler counts the buffers that it has lent towards the cache budget", () => {
   const ledger = ledgerOf(SIZE);
-  const recycler = new Recycler(new ManualClock(), ledger);
+  const recycler = new BufferRecycler(new ManualClock(), ledger);
   const results = [0, 1].map(() => bytesPayload(sharedMemory(SIZE)));
   for (const result of results) {
     recycler.learn(MAKE, result);

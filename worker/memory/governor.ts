@@ -25,7 +25,7 @@ import { collectGarbage, onCollected } from "../../internal/v8/garbage_collectio
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import { AdmissionQueue } from "./admission_queue.ts";
-import { Trimmer } from "./malloc_trim.ts";
+import { MallocTrimmer } from "./malloc_trim.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -70,7 +70,7 @@ export interface GovernedProcess {
   readonly collect: (urgency: number) => void;
   readonly onCollected: (act: () => void) => () => void;
   /** Creates the trimmer. */
-  readonly trimmer: (clock: Clock) => Pick<Trimmer, "trim" | typeof Symbol.dispose>;
+  readonly trimmer: (clock: Clock) => Pick<MallocTrimmer, "trim" | typeof Symbol.dispose>;
 }
 
 interface Member {
@@ -287,5 +287,5 @@ export const processGovernor: MemoryGovernor = new MemoryGovernor({
   used: () => Deno.memoryUsage().rss,
   collect: collectGarbage,
   onCollected,
-  trimmer: (clock) => new Trimmer(clock),
+  trimmer: (clock) => new MallocTrimmer(clock),
 });

@@ -26,7 +26,7 @@ const HELPER_BYTES = 25 * 2 ** 20;
 const HELPER_MS = 30_000;
 
 /** Triggers rate-limited heap trims for one worker. Does nothing except on Linux. */
-export class Trimmer implements Disposable {
+export class MallocTrimmer implements Disposable {
   readonly #clock: Pick<Clock, "now" | "timer">;
   #helper: { readonly thread: Thread; cancelEnd: () => void } | undefined;
   #cooldownUntil = -Infinity;

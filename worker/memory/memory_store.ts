@@ -5,17 +5,17 @@ import { processLedger } from "../../runtime/memory/ledger.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { Recycler } from "./buffer_recycler.ts";
+import type { BufferRecycler } from "./buffer_recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 
 /** Keeps all results in memory, so every method is synchronous. */
 export class MemoryStore implements Store {
-  readonly recycler: Recycler | undefined;
+  readonly recycler: BufferRecycler | undefined;
   readonly #values = new KeyTable<Key, Serialized>();
   #memory = 0;
 
   /** Creates an empty store. */
-  constructor(recycler?: Recycler) {
+  constructor(recycler?: BufferRecycler) {
     this.recycler = recycler;
   }
 

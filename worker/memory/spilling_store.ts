@@ -14,7 +14,7 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
 import type { AdmissionQueue } from "./admission_queue.ts";
 import { ReadRetries } from "./read_retries.ts";
-import type { Recycler } from "./buffer_recycler.ts";
+import type { BufferRecycler } from "./buffer_recycler.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
@@ -53,7 +53,7 @@ export interface SpillingStoreParts {
   readonly maxSpill: number;
   /** Holds back disk reads until there is room. Default: they start at once. */
   readonly admissions?: AdmissionQueue;
-  readonly recycler?: Recycler;
+  readonly recycler?: BufferRecycler;
   /** Runs the background writes, and aborts them on close. */
   readonly scope: AsyncTaskGroup;
   readonly clock: Clock;
@@ -71,7 +71,7 @@ interface Reading {
 
 /** Keeps results in memory up to a target size, and spills the rest to disk. */
 export class SpillingStore implements Store {
-  readonly recycler: Recycler | undefined;
+  readonly recycler: BufferRecycler | undefined;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
   /** Results that are too small to spill. */

@@ -3,7 +3,7 @@
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ParkedInputs } from "../executor/executor.ts";
-import type { Recycler } from "./buffer_recycler.ts";
+import type { BufferRecycler } from "./buffer_recycler.ts";
 
 /** Total size of the stored results, in bytes, by where they are stored. */
 export interface StoredBytes {
@@ -38,7 +38,7 @@ export interface Store {
   /** Cumulative disk writes and reads; absent if the store does not spill. */
   readonly traffic?: { readonly written: Readonly<Traffic>; readonly read: Readonly<Traffic> };
   /** Notified of each result that is handed out or leaves memory; absent if buffers are not reused. */
-  readonly recycler?: Recycler | undefined;
+  readonly recycler?: BufferRecycler | undefined;
   /** Number of results. */
   readonly size: number;
   /** Keys of all results. */

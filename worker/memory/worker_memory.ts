@@ -12,7 +12,7 @@ import { type GovernedWorker, type MemoryGovernor, processGovernor } from "./gov
 import { InputParking } from "./input_parking.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { MemoryStore } from "./memory_store.ts";
-import { Recycler } from "./buffer_recycler.ts";
+import { BufferRecycler } from "./buffer_recycler.ts";
 import type { SpillCompression } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
@@ -67,7 +67,7 @@ export class WorkerMemory implements AsyncDisposable {
     this.governor = governor;
     this.limit = limit;
     this.directory = directory;
-    const recycler = new Recycler(clock);
+    const recycler = new BufferRecycler(clock);
     if (directory === "") {
       this.store = new MemoryStore(recycler);
       return;

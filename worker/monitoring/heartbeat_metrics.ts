@@ -14,7 +14,7 @@ const UNMEASURED = {
 };
 
 /** Samples the metrics for heartbeats. CPU usage is averaged since the previous sample. */
-export class Metrics {
+export class HeartbeatMetrics {
   readonly #clock: Clock;
   readonly #usage: () => ProcessUsage;
   #lastTime: number;

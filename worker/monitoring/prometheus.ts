@@ -10,7 +10,7 @@ import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
 import type { WorkerDriver } from "../driver/driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
-import type { Transfers } from "../driver/outgoing_transfers.ts";
+import type { OutgoingTransfers } from "../driver/outgoing_transfers.ts";
 
 /** The read-only data sources of the metrics. */
 export interface WorkerMetricSources {
@@ -22,7 +22,7 @@ export interface WorkerMetricSources {
   /** The result store. */
   readonly store: Pick<Store, "nbytes" | "traffic">;
   /** Transfers to peers. */
-  readonly transfers: Transfers;
+  readonly transfers: OutgoingTransfers;
   /** The state machine's driver, for the count of failed runs. */
   readonly driver: Pick<WorkerDriver, "failedRuns">;
   /** The worker's memory and CPU usage. */

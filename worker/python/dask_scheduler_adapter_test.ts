@@ -13,14 +13,14 @@ function translated(...batch: readonly RawMessage[]): readonly RawMessage[] {
 Deno.test("messageForDask drops operations and fields that Dask's scheduler does not know", () => {
   const key = "x" as Key;
   const worker = "tcp://h:1" as Address;
-  const said: readonly (readonly [WorkerStreamMessage, RawMessage | undefined])[] = [
+  const cases: readonly (readonly [WorkerStreamMessage, RawMessage | undefined])[] = [
     [{ op: "worker-threads", nthreads: 1, ...cause }, undefined],
     [{ op: "check-data", keys: [key], ...cause }, undefined],
     [{ op: "fetch-failed", worker, keys: [key], reason: "r", ...cause }, undefined],
     [{ op: "reschedule", key, run_id: 5, ...cause }, { op: "reschedule", key, ...cause }],
     [{ op: "add-keys", keys: [key], ...cause }, { op: "add-keys", keys: [key], ...cause }],
   ];
-  for (const [message, expected] of said) assertEquals<unknown>(messageForDask(message), expected);
+  for (const [message, expected] of cases) assertEquals<unknown>(messageForDask(message), expected);
 });
 
 Deno.test("DaskCommands also recalls a stolen task from its thread", () => {

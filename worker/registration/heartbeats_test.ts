@@ -10,12 +10,12 @@ async function isLostAfter(
 ): Promise<boolean> {
   const clock = new ManualClock();
   const scope = new AsyncTaskGroup();
-  const told = Promise.withResolvers<boolean>();
+  const reported = Promise.withResolvers<boolean>();
   const heartbeats = new Heartbeats({
     clock,
     scope,
     maxIntervalMs: 1000,
-    onUnknown: told.resolve,
+    onUnknown: reported.resolve,
     send() {
       const status = answers.shift() ?? "missing";
       if (status === "retired") return Promise.resolve({ status: "missing", lost: false });
@@ -29,7 +29,7 @@ async function isLostAfter(
   }
   heartbeats.stop();
   await scope.close();
-  return await told.promise;
+  return await reported.promise;
 }
 
 Deno.test("Heartbeats: a worker that is unknown after a failed heartbeat is lost, not retired", async () => {

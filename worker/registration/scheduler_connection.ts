@@ -24,7 +24,7 @@ import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { DespiteRestarts } from "../actors/actor_routes.ts";
 import type { WorkerDriver } from "../driver/driver.ts";
-import { type CommandEffects, Commands } from "../driver/scheduler_commands.ts";
+import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_commands.ts";
 import type { ConsoleLine } from "../executor/executor.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type LeaveOptions, moveResults } from "./retirement.ts";
@@ -203,7 +203,7 @@ export class SchedulerConnection {
    * @throws If a message is invalid.
    */
   async read(listener: Omit<CommandEffects, "onClose" | "onConsole">): Promise<void> {
-    const commands = new Commands(this.#worker.driver, {
+    const commands = new SchedulerCommands(this.#worker.driver, {
       ...listener,
       onClose: (reason) => {
         this.#isRegistered = false;

@@ -6,13 +6,13 @@ import type { WorkerStatus } from "../../protocol/messages/types/field_validator
 import { getLogger } from "../../runtime/config/logging.ts";
 import { OwnExpiry } from "../../security/live/own_expiry.ts";
 import type { WorkerDriver } from "../driver/driver.ts";
-import { Status } from "../driver/pause_status.ts";
+import { PauseStatus } from "../driver/pause_status.ts";
 import type { SchedulerConnection } from "./scheduler_connection.ts";
 
 const logger = getLogger("distributed.worker");
 
 /** The status of a registered worker. */
-export class StatusReporter extends Status {
+export class StatusReporter extends PauseStatus {
   readonly #name: string;
   readonly #driver: WorkerDriver;
   readonly #scheduler: SchedulerConnection;

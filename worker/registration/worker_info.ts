@@ -11,7 +11,7 @@ import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts"
 import type { Credentials } from "../../security/live/credentials.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
-import { Metrics } from "../monitoring/heartbeat_metrics.ts";
+import { HeartbeatMetrics } from "../monitoring/heartbeat_metrics.ts";
 import type { WorkerDriver } from "../driver/driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
@@ -62,14 +62,14 @@ export interface WorkerInfoParts {
 export class WorkerInfoReporter {
   readonly #worker: ReportingWorker;
   readonly #parts: WorkerInfoParts;
-  readonly #metrics: Metrics;
+  readonly #metrics: HeartbeatMetrics;
   /** Created by the first registration. A restarted scheduler recognizes the worker by it. */
   #serverId: string | undefined;
 
   constructor(worker: ReportingWorker, parts: WorkerInfoParts) {
     this.#worker = worker;
     this.#parts = parts;
-    this.#metrics = new Metrics(parts.platform.clock, parts.usage);
+    this.#metrics = new HeartbeatMetrics(parts.platform.clock, parts.usage);
   }
 
   /** Returns the registration message. Its `nthreads` is the number of tasks that can run concurrently. */

@@ -140,8 +140,13 @@ Deno.test("A worker sends no fetch-failed for results that it no longer needs, o
   feed(state, acquire({ here: [PEER] }), gathered(PEER, "here"));
   feed(state, acquire({ x: [PEER], freed: [PEER] }), free("freed"));
   const fault = { reason: "nobody is there", isFinal: true };
-  const said = feed(state, { op: "gather-network-failure", worker: PEER, fault, stimulus_id: "failed" });
-  assertEquals(said, [
+  const instructions = feed(state, {
+    op: "gather-network-failure",
+    worker: PEER,
+    fault,
+    stimulus_id: "failed",
+  });
+  assertEquals(instructions, [
     { op: "fetch-failed", worker: PEER, keys: ["x" as Key], reason: fault.reason, stimulus_id: "failed" },
   ]);
 });
@@ -204,9 +209,9 @@ Deno.test("A quiet free-keys is confirmed only for results that were fetched or 
     feed(state, succeeded("given"), gathered(PEER, "fetched"));
     feed(state, { op: "update-data", data: new Map([["given" as Key, 1]]), stimulus_id: "give" });
     const keys = ["computed", "fetched", "given"] as Key[];
-    const said = feed(state, { op: "free-keys", keys, stimulus_id: "free", ...more });
+    const instructions = feed(state, { op: "free-keys", keys, stimulus_id: "free", ...more });
     assertEquals(state.taskCount, 0);
-    return said.flatMap((one) => one.op === "release-worker-data" ? [String(one.key)] : []).sort();
+    return instructions.flatMap((one) => one.op === "release-worker-data" ? [String(one.key)] : []).sort();
   };
   assertEquals(confirmed({ quiet: true }), ["fetched", "given"]);
   assertEquals(confirmed({}), ["computed", "fetched", "given"]);

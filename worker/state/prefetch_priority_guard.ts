@@ -11,7 +11,7 @@ import { State, type TaskState, urgencyOf } from "./task_state.ts";
 type Tasks = Pick<ReadonlyMap<Key, TaskState>, "get">;
 
 /** Tracks the current chain step: the last task sent to the executor that has a dependent on this worker. */
-export class PriorityChain {
+export class PrefetchPriorityGuard {
   readonly #tasks: Tasks;
   /**
    * Key of the current step. The key is stored instead of the task, so that the task can be

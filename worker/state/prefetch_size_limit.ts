@@ -29,7 +29,7 @@ interface Use {
 }
 
 /** Tracks the large inputs of the tasks in the executor. */
-export class LargeInputs {
+export class PrefetchSizeLimit {
   readonly #uses = new Map<TaskState, Use>();
   readonly #byTask = new Map<TaskState, readonly TaskState[]>();
   #nbytes = 0;

@@ -13,7 +13,7 @@ import { Story } from "../../runtime/machine/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./task_timeouts.ts";
 import { PrefetchDepth } from "./prefetch_depth.ts";
-import { LargeInputs } from "./prefetch_size_limit.ts";
+import { PrefetchSizeLimit } from "./prefetch_size_limit.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
@@ -27,7 +27,7 @@ import {
   TaskState,
   urgencyOf,
 } from "./task_state.ts";
-import { PriorityChain } from "./prefetch_priority_guard.ts";
+import { PrefetchPriorityGuard } from "./prefetch_priority_guard.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
@@ -145,13 +145,13 @@ export class WorkerMachine {
   /** Computes how many tasks may be in the executor at a time. */
   readonly prefetchDepth: PrefetchDepth;
   /** The large inputs of the tasks in `executing`. */
-  readonly largeInputs = new LargeInputs();
+  readonly largeInputs = new PrefetchSizeLimit();
   /**
    * The lowest user priority (highest {@linkcode urgencyOf}) among the tasks that were sent to the executor
    * and not withdrawn.
    */
   leastUrgent = -Infinity;
-  readonly #chain = new PriorityChain(this.tasks);
+  readonly #chain = new PrefetchPriorityGuard(this.tasks);
   /** When to next ask the scheduler for the holders of missing results. */
   findMissingAt = Infinity;
   /** False while the worker is paused. */

@@ -289,10 +289,15 @@ Deno.test("WorkerState immediately reports a permanently unreachable peer, with 
   const state = make({ transferMessageBytesLimit: 1 });
   feed(state, compute("z", { x: [PEER], w: [PEER], v: [OTHER] }));
   const fault = { reason: "nobody is there", isFinal: true };
-  const said = feed(state, { op: "gather-network-failure", worker: PEER, fault, stimulus_id: "failed" });
-  const told = said.find(({ op }) => op === "fetch-failed");
-  assert(told?.op === "fetch-failed");
-  assertEquals([told.worker, told.keys.toSorted(), told.reason], [
+  const instructions = feed(state, {
+    op: "gather-network-failure",
+    worker: PEER,
+    fault,
+    stimulus_id: "failed",
+  });
+  const report = instructions.find(({ op }) => op === "fetch-failed");
+  assert(report?.op === "fetch-failed");
+  assertEquals([report.worker, report.keys.toSorted(), report.reason], [
     PEER,
     ["w", "x"] as Key[],
     "nobody is there",
@@ -371,9 +376,9 @@ Deno.test("WorkerState acquires and removes replicas", () => {
     stimulus_id: "acquire",
   };
   assertInstructions(feed(state, acquire), [{ op: "gather-dep", worker: PEER, totalNbytes: 5 }]);
-  const told = [{ op: "add-keys", keys: ["x"] }];
-  assertInstructions(feed(state, gathered(PEER, "x")), told);
-  assertInstructions(feed(state, acquire), told); // else the scheduler would ask for ever
+  const report = [{ op: "add-keys", keys: ["x"] }];
+  assertInstructions(feed(state, gathered(PEER, "x")), report);
+  assertInstructions(feed(state, acquire), report); // else the scheduler would ask for ever
   const remove: Stimulus = { op: "remove-replicas", keys: ["x" as Key, "y" as Key], stimulus_id: "remove" };
   assertInstructions(feed(state, remove), [{ op: "drop-data" }, { op: "release-worker-data", key: "x" }]);
   assertEquals(state.taskCount, 0);
@@ -415,7 +420,8 @@ function needing(state: ReturnType<typeof make>, tasks: Record<string, Record<st
   return begun(stimuli.flatMap((stimulus) => feed(state, stimulus)));
 }
 
-const begun = (said: ReturnType<typeof feed>) => said.flatMap((one) => one.op === "execute" ? [one.key] : []);
+const begun = (instructions: ReturnType<typeof feed>) =>
+  instructions.flatMap((one) => one.op === "execute" ? [one.key] : []);
 
 Deno.test("WorkerState does not lose resources to rounding errors", () => {
   const state = make({ nthreads: 30, resources: { GPU: 1 } });

@@ -59,7 +59,7 @@ function replay(vector: Vector): void {
     transferIncomingBytesLimit: (worker["transfer_incoming_bytes_limit"] ?? Infinity) as number,
     logLength: 100_000,
   });
-  let told = 0;
+  let storyLength = 0;
   let now = 0;
   let nextDeadline = Infinity;
   vector.steps.forEach((step, index) => {
@@ -77,8 +77,8 @@ function replay(vector: Vector): void {
     const theirs = mergeAddKeys(step.instructions.map(plain).map(normaliseTheirs));
     assertEquals(order(ours, varies("instructions")), order(theirs, varies("instructions")), at);
 
-    const story = state.story().slice(told);
-    told += story.length;
+    const story = state.story().slice(storyLength);
+    storyLength += story.length;
     const transitions = story.filter((entry) => isTransition(entry.event))
       .map(({ key, start, recommended, finish }) => [key, start, recommended, finish].join(" "));
     const log = step.log.filter((entry) => entry.length === 6)

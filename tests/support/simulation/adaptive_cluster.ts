@@ -24,10 +24,10 @@ import { check, World } from "../../../testing/world/world.ts";
 const CALM: Partial<Profile> = {
   failureShare: 0,
   gatherFailures: 0,
-  slowLinks: 0,
+  slowConnections: 0,
   lostEnds: 0,
   allowedFailures: 1000,
-  aloof: 0,
+  unreachable: 0,
   pythonShare: 0,
   silence: 30,
 };

@@ -62,7 +62,7 @@ function listed(keys: Iterable<string>): string {
 }
 
 /** Checks that all workers give signs of life as often as they have to. */
-export function checkSignsOfLife({ scheduler, workers, silence }: Cluster): void {
+export function checkHeartbeats({ scheduler, workers, silence }: Cluster): void {
   for (const address of workers.keys()) {
     const silent = scheduler.now - (scheduler.machine.workers.get(address)?.lastSeen ?? 0);
     check(silent < SILENT_MAX * silence, () => `${address} has been silent for ${silent} s`);

@@ -99,7 +99,11 @@ export class RandomFaults implements Faults {
     const known = this.#troubles.get(worker);
     if (known !== undefined) return known;
     const { random } = this.world;
-    const trouble = !random.chance(this.#profile.aloof) ? "none" : random.chance(0.6) ? "lonely" : "mute";
+    const trouble = !random.chance(this.#profile.unreachable)
+      ? "none"
+      : random.chance(0.6)
+      ? "lonely"
+      : "mute";
     this.#troubles.set(worker, trouble);
     if (trouble !== "none") this.world.note(`${worker.name} is ${trouble}`);
     return trouble;
@@ -112,7 +116,7 @@ export class RandomFaults implements Faults {
   }
 
   isSlow(): boolean {
-    return this.world.random.chance(this.#profile.slowLinks);
+    return this.world.random.chance(this.#profile.slowConnections);
   }
 
   #happens(share: number): boolean {

@@ -78,7 +78,7 @@ export class ImpureTasks {
       const { length } = catalogue.runsOf(definition);
       check(length > 0, () => `${this.#name} closes, and its call "${definition.key}" never ran`);
       // A journal may lack the end of a task, and a worker that was cut off may still run one.
-      const mayRepeat = journal !== undefined || this.#setting.profile.linkFaults > 0;
+      const mayRepeat = journal !== undefined || this.#setting.profile.connectionFaults > 0;
       check(mayRepeat || length === (this.#runsAtEnd.get(definition) ?? length), () => {
         return `${this.#name}: "${definition.key}" ran again, although nobody needed its result`;
       });
@@ -165,6 +165,6 @@ export class ImpureTasks {
     if (definition !== undefined) {
       return new Set(catalogue.runsOf(definition).map((run) => run.value)).size > 1;
     }
-    return deaths > profile.allowedFailures || profile.aloof + profile.gatherFailures > 0;
+    return deaths > profile.allowedFailures || profile.unreachable + profile.gatherFailures > 0;
   }
 }

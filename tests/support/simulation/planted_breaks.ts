@@ -24,7 +24,7 @@ class Silent extends Parts {
 }
 
 /** Links of clients break often, and little else happens. */
-const profile = { clientLosses: 1, churn: 0, pauses: 0, linkFaults: 0, sharing: 0, pythonShare: 0 };
+const profile = { clientLosses: 1, churn: 0, pauses: 0, connectionFaults: 0, sharing: 0, pythonShare: 0 };
 
 /** The bugs. */
 export const PLANTED_BREAKS: readonly PlantedBug[] = [

@@ -34,7 +34,7 @@ import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.
 import { PeerRegistry, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import { Heartbeats } from "../../../worker/registration/heartbeats.ts";
-import { Transfers } from "../../../worker/driver/outgoing_transfers.ts";
+import { OutgoingTransfers } from "../../../worker/driver/outgoing_transfers.ts";
 import type { Profile } from "./profile.ts";
 import { Parts } from "./setting.ts";
 import type { Random } from "../../../internal/random.ts";
@@ -425,12 +425,12 @@ function overtakeGraphs(): () => void {
 }
 
 function countTwice(): () => void {
-  const { begin } = Transfers.prototype;
-  Transfers.prototype.begin = function (this: Transfers, nbytes: number) {
+  const { begin } = OutgoingTransfers.prototype;
+  OutgoingTransfers.prototype.begin = function (this: OutgoingTransfers, nbytes: number) {
     begin.call(this, nbytes);
     return begin.call(this, nbytes);
   };
-  return () => Transfers.prototype.begin = begin;
+  return () => OutgoingTransfers.prototype.begin = begin;
 }
 
 const scheduler = (make: MakeScheduler) => () => new SchedulerBug(make);
@@ -489,14 +489,21 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     seeds: 60,
     sign: /not come to an end/,
     make: losing("refresh-who-has", 1),
-    profile: { gatherFailures: 0.7, aloof: 0, churn: 0, linkFaults: 0, pauses: 0, manyInputs: 32 },
+    profile: {
+      gatherFailures: 0.7,
+      unreachable: 0,
+      churn: 0,
+      connectionFaults: 0,
+      pauses: 0,
+      manyInputs: 32,
+    },
   },
   {
     name: "a worker does not say what it can't fetch",
     seeds: 10,
     sign: /not come to an end|does not end/,
     make: losing("fetch-failed", 1),
-    profile: { aloof: 0.7, pythonShare: 0 },
+    profile: { unreachable: 0.7, pythonShare: 0 },
   },
   lost("add-keys", 0.5, 10, /holds/),
   lost("task-erred", 0.3, 10, /end|erred/),

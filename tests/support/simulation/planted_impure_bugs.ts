@@ -30,7 +30,7 @@ class EagerRecomputation extends Parts {
   }
 }
 
-const profile = { impure: 1, churn: 0.7, pythonShare: 0, linkFaults: 0, sharing: 0, aloof: 0 };
+const profile = { impure: 1, churn: 0.7, pythonShare: 0, connectionFaults: 0, sharing: 0, unreachable: 0 };
 
 /** The bugs. */
 export const PLANTED_IMPURE_BUGS: readonly PlantedBug[] = [

@@ -52,12 +52,12 @@ const CRASHES = {
   limits: 0,
   churn: 0,
   pauses: 0,
-  linkFaults: 0,
+  connectionFaults: 0,
   clientLosses: 0,
   gatherFailures: 0,
   failureShare: 0,
   pythonShare: 0,
-  aloof: 0,
+  unreachable: 0,
   sharing: 0,
 };
 

@@ -14,11 +14,11 @@ export interface Profile {
   /** Chance that a dial to a worker fails, or a request for results meets an error. */
   readonly gatherFailures: number;
   /** Share of links on which a write waits until it has arrived. */
-  readonly slowLinks: number;
+  readonly slowConnections: number;
   /** Chance that the end of a link is noticed late by the other side. */
   readonly lostEnds: number;
   /** How often links break, compared to what clients do. */
-  readonly linkFaults: number;
+  readonly connectionFaults: number;
   /** How often workers die, leave and join, compared to what clients do. */
   readonly churn: number;
   /** How often workers pause, and are retired. */
@@ -39,7 +39,7 @@ export interface Profile {
   readonly transferMessageBytesLimit: number;
   readonly transferIncomingBytesLimit: number;
   /** Share of workers that only the scheduler can reach, or that never give a result, also in peace. */
-  readonly aloof: number;
+  readonly unreachable: number;
   /** Share of workers, programs and tasks that are Python's. */
   readonly pythonShare: number;
   /** Chance that a Python worker can't turn graphs into tasks. */
@@ -80,7 +80,7 @@ export function makeProfile(random: Random, changes: Partial<Profile>): Profile 
     ...changes,
   };
   // As in Dask, Python's roles wait for ever for who does not answer.
-  return profile.pythonShare > 0 ? { ...profile, aloof: 0 } : profile;
+  return profile.pythonShare > 0 ? { ...profile, unreachable: 0 } : profile;
 }
 
 /** Reads changes to a profile, such as `"churn=1,latency=0.03"`. */
@@ -104,9 +104,9 @@ function profileByLot(random: Random): Profile {
     failureShare: sometimes(0.5, 0.3),
     transfersMax: random.pick([1, 1, 2, 10]),
     gatherFailures: sometimes(0.4, 0.7),
-    slowLinks: sometimes(0.3, 1),
+    slowConnections: sometimes(0.3, 1),
     lostEnds: sometimes(0.2, 0.5),
-    linkFaults: sometimes(0.4, 0.4),
+    connectionFaults: sometimes(0.4, 0.4),
     churn: sometimes(0.7, 1),
     pauses: sometimes(0.4, 0.7),
     cancels: sometimes(0.5, 0.8),
@@ -118,7 +118,7 @@ function profileByLot(random: Random): Profile {
     workerSaturation: random.pick([1.1, 1.1, 2, Infinity]),
     transferMessageBytesLimit: random.pick([50_000_000, 50_000_000, 2000]),
     transferIncomingBytesLimit: random.pick([Infinity, Infinity, 3000]),
-    aloof: sometimes(0.2, 0.7),
+    unreachable: sometimes(0.2, 0.7),
     pythonShare: sometimes(0.5, 1),
     graphFailures: sometimes(0.3, 0.5),
     sharing: sometimes(0.4, 0.5),
@@ -145,7 +145,7 @@ function journalByLot(random: Random): Partial<Profile> {
     commitSeconds: random.pick([0.001, 0.005, 0.015]),
     sharing: random.pick([0, 0.2, 0.4, 0.7]),
     pythonShare: random.chance(0.1) ? random.next() : 0,
-    aloof: random.chance(0.03) ? 0.7 * random.next() : 0,
+    unreachable: random.chance(0.03) ? 0.7 * random.next() : 0,
   };
 }
 
@@ -154,7 +154,7 @@ function journalByLot(random: Random): Partial<Profile> {
  * take too long to find out who never answers.
  */
 export function profileFor(workers: number): Partial<Profile> {
-  return { silence: 30, breadth: Math.max(4, Math.ceil(workers / 10)), aloof: 0 };
+  return { silence: 30, breadth: Math.max(4, Math.ceil(workers / 10)), unreachable: 0 };
 }
 
 /**

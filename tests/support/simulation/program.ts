@@ -319,7 +319,7 @@ export class Program {
   noteOutage(): void {
     const { journal, forced, profile } = this.#setting;
     // A result that nobody can fetch is computed again on purpose.
-    if (this.#side === undefined || profile.aloof > 0 || profile.gatherFailures > 0) return;
+    if (this.#side === undefined || profile.unreachable > 0 || profile.gatherFailures > 0) return;
     for (const handle of this.handles) {
       const { definition: { key, closure }, since, state } = handle;
       if (state.status !== "finished") continue;
@@ -445,10 +445,10 @@ export class Program {
       } catch (error) {
         // How the task ended is checked where it is reported.
         if (error instanceof TaskError || error instanceof CancelledError) return;
-        const { aloof, gatherFailures, linkFaults } = this.#setting.profile;
+        const { unreachable, gatherFailures, connectionFaults } = this.#setting.profile;
         // A restart alone must not fail a fetch, even if workers are lost with the scheduler.
-        const hasFaults = this.#side === undefined || gatherFailures + linkFaults > 0;
-        const mayFail = (!wasPeaceful && hasFaults) || aloof > 0;
+        const hasFaults = this.#side === undefined || gatherFailures + connectionFaults > 0;
+        const mayFail = (!wasPeaceful && hasFaults) || unreachable > 0;
         if (error instanceof CommClosed && mayFail) return; // given up after many tries
         throw error;
       }
@@ -456,7 +456,7 @@ export class Program {
   }
 
   /** The network breaks its stream, or all of its links go dead. A client of this package comes back. */
-  breakLinks(isMute: boolean): void {
+  breakConnections(isMute: boolean): void {
     const repeatsRequests = this.#side !== undefined;
     if (!repeatsRequests) {
       this.#wasCut = true;
@@ -711,7 +711,7 @@ function isAlive({ isCancelled, state }: Handle): boolean {
 /** Whether an error is one that a task it depends on, or the death of its workers, explains. */
 function isRightError(definition: Definition, state: KeyState, setting: Setting): boolean {
   const text = errorText(state.exception);
-  const isDivided = setting.profile.aloof > 0 || setting.profile.gatherFailures > 0;
+  const isDivided = setting.profile.unreachable > 0 || setting.profile.gatherFailures > 0;
   for (const key of definition.closure) {
     const { kind } = setting.catalogue.get(key) ?? { kind: "ok" };
     if ((kind === "fails" || kind === "flaky") && text === errorTextOf(key)) return true;

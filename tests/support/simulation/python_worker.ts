@@ -24,7 +24,7 @@ const FUNCTION = "python" as FunctionHash;
 const GRAPH_SECONDS = 0.02;
 
 /** Translates the messages that a Python worker sends and receives. */
-export class PythonWorkerSpeech implements PeerEmulation {
+export class PythonWorkerEmulation implements PeerEmulation {
   readonly #setting: Setting;
   /** State of a task in its machine. */
   readonly #stateOf: (key: Key) => StateName | undefined;
@@ -36,7 +36,7 @@ export class PythonWorkerSpeech implements PeerEmulation {
 
   onSend(_comm: VirtualComm, message: unknown): unknown {
     if (isBatch(message)) {
-      const batch = (message as readonly StreamMessage[]).flatMap(said);
+      const batch = (message as readonly StreamMessage[]).flatMap(toScheduler);
       return batch.length > 0 ? batch : undefined;
     }
     if (!isRecord(message) || message["op"] !== "register-worker") return readByPython(message);
@@ -46,14 +46,14 @@ export class PythonWorkerSpeech implements PeerEmulation {
 
   onReceive(comm: VirtualComm, message: unknown): unknown {
     if (isBatch(message)) {
-      return (message as readonly StreamMessage[]).flatMap((one) => this.#heard(comm, one));
+      return (message as readonly StreamMessage[]).flatMap((one) => this.#fromScheduler(comm, one));
     }
     if (!isRecord(message) || message["op"] !== "run") return readByPython(message);
     this.#run(comm, message["args"] as Serialized);
     return undefined;
   }
 
-  #heard(comm: VirtualComm, message: StreamMessage): readonly StreamMessage[] {
+  #fromScheduler(comm: VirtualComm, message: StreamMessage): readonly StreamMessage[] {
     checkFields("worker", message);
     if (message.op === "compute-task") return [withOurSpec(message)];
     if (message.op !== "steal-request") return [message];
@@ -81,7 +81,7 @@ export class PythonWorkerSpeech implements PeerEmulation {
 }
 
 /** Returns the message that a Python worker sends in place of one from its shell. */
-function said(message: StreamMessage): readonly StreamMessage[] {
+function toScheduler(message: StreamMessage): readonly StreamMessage[] {
   const { op } = message;
   if (OURS.includes(op)) return [];
   if (op === "task-finished") {

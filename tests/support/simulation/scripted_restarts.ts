@@ -17,7 +17,14 @@ import { Waits } from "./waits.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue } from "./workload.ts";
 
-const CALM = { journal: 1, latency: 0.001, gatherFailures: 0, slowLinks: 0, lostEnds: 0, aloof: 0 };
+const CALM = {
+  journal: 1,
+  latency: 0.001,
+  gatherFailures: 0,
+  slowConnections: 0,
+  lostEnds: 0,
+  unreachable: 0,
+};
 
 /** One cluster. Time passes only while a test awaits one of its methods. */
 export class ScriptedRestarts implements Disposable {

@@ -11,8 +11,8 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import {
   checkAgreement,
+  checkHeartbeats,
   checkNothingIsLeft,
-  checkSignsOfLife,
   type Cluster,
   describePending,
 } from "./checks.ts";
@@ -270,7 +270,7 @@ export class Simulation {
       check(this.#isSettled(), () => `Not all stays ended: ${this.#describePending()}`);
       checkAgreement(this.#cluster());
     });
-    checkSignsOfLife(this.#cluster());
+    checkHeartbeats(this.#cluster());
     for (const program of this.#programs) program.checkCancelled();
     for (const program of this.#programs) program.release(program.handles);
     const [outages, { pythonShare, limits }] = [this.#outages, this.#setting.profile];
@@ -452,13 +452,13 @@ export class Simulation {
 
   #act(): void {
     const { world, profile } = this.#setting;
-    const { churn, pauses, clientLosses, linkFaults } = profile;
-    const dice = world.random.next() * (1 + churn + pauses + clientLosses + linkFaults);
+    const { churn, pauses, clientLosses, connectionFaults } = profile;
+    const dice = world.random.next() * (1 + churn + pauses + clientLosses + connectionFaults);
     if (dice < 1) this.#actOfProgram();
     else if (dice < 1 + churn) this.#churn();
     else if (dice < 1 + churn + pauses) this.#pauseOrRetire();
     else if (dice < 1 + churn + pauses + clientLosses) this.#changePrograms();
-    else this.#breakLink();
+    else this.#breakConnection();
   }
 
   #actOfProgram(): void {
@@ -549,11 +549,11 @@ export class Simulation {
     } else worker.leave(world.random.chance(0.4));
   }
 
-  #breakLink(): void {
+  #breakConnection(): void {
     const { random } = this.#setting.world;
     if (this.#workers.size === 0) return;
     const worker = random.pick([...this.#workers.values()]);
-    this.#trouble(worker, () => worker.breakLink(random.chance(0.3)));
+    this.#trouble(worker, () => worker.breakConnection(random.chance(0.3)));
   }
 
   /** Whatever is done to a worker may end it in a way that the scheduler does not expect. */
@@ -583,7 +583,7 @@ export class Simulation {
     const dice = random.next();
     if (dice < 0.2) program.crash(random.chance(0.3));
     else if (dice < 0.5) {
-      program.breakLinks(random.chance(0.3));
+      program.breakConnections(random.chance(0.3));
       if (!program.isOfPython && random.chance(0.8)) return; // it comes back
     }
     this.#closeProgram(program, dice < 0.5 ? this.#noticed : 0);

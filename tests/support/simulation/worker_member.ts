@@ -10,7 +10,7 @@ import type { WorkerState } from "../../../worker/state/worker_state.ts";
 import { WorkerCredentials } from "../../../worker/driver/credentials.ts";
 import { WorkerShell } from "../../../worker/worker_server.ts";
 import { startWorkerShell } from "../../../worker/startup.ts";
-import { PythonWorkerSpeech } from "./python_worker.ts";
+import { PythonWorkerEmulation } from "./python_worker.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";
@@ -66,7 +66,7 @@ export class WorkerMember {
     this.#options = options;
     this.address = `tcp://${options.host}:${options.port}` as Address;
     const emulation = options.runtime === "python"
-      ? new PythonWorkerSpeech(setting, (key) => this.#state?.stateOf(key))
+      ? new PythonWorkerEmulation(setting, (key) => this.#state?.stateOf(key))
       : undefined;
     this.role = setting.makeRole("worker", options.host, emulation);
     const { nthreads, runtime } = options;
@@ -210,7 +210,7 @@ export class WorkerMember {
   }
 
   /** One of its links breaks, or goes dead without anybody being told. */
-  breakLink(isMute: boolean): void {
+  breakConnection(isMute: boolean): void {
     const { random } = this.#setting.world;
     if (this.role.comms.size === 0) return;
     const comm = random.pick([...this.role.comms]);

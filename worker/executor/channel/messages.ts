@@ -51,7 +51,7 @@ export type ThreadCommand =
   }
   | {
     /** A message for a connection that the worker proxies for a task. */
-    readonly op: "link";
+    readonly op: "proxy";
     /** The message. */
     readonly message: ProxyMessage;
   }
@@ -123,7 +123,7 @@ export type ThreadReport<Large = ArrayBufferLike> =
   }
   | {
     /** A message for a connection that the worker proxies for a task. */
-    readonly op: "link";
+    readonly op: "proxy";
     /** The message. */
     readonly message: ProxyMessage;
   }

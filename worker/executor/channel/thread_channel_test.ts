@@ -40,7 +40,7 @@ function batch(text: string, ...frames: Uint8Array[]): Extract<ThreadCommand, { 
 }
 
 /** Receives `count` messages. Returns the JSON of batches, and the slots of other messages. */
-function heard(
+function received(
   line: ThreadChannel<ThreadReport, ThreadCommand>,
   count: number,
 ): Promise<(string | number)[]> {
@@ -80,7 +80,7 @@ Deno.test("ThreadChannel keeps messages in order across shared memory and the po
       await using line = makeLine();
       const expected = kinds.map((kind, i) => kind === "other" ? i : kind === "pause" ? null : `${i}`)
         .filter((item) => item !== null);
-      const all = heard(line.thread, expected.length);
+      const all = received(line.thread, expected.length);
       for (const [i, kind] of kinds.entries()) {
         if (kind === "pause") await new Promise((resolve) => setTimeout(resolve));
         else if (kind === "other") line.main.post({ op: "interrupt", slot: i });
@@ -121,11 +121,11 @@ Deno.test("ThreadChannel queues several batches, marks the last one, and then re
 
 Deno.test("ThreadChannel delivers batches left by a thread that has exited", async () => {
   await using line = makeLine();
-  const heard: string[] = [];
-  line.main.listen((report) => heard.push(report.op));
+  const received: string[] = [];
+  line.main.listen((report) => received.push(report.op));
   line.thread.post({ op: "outcomes", text: "[]", bytes: batch("").bytes as never });
   line.main.take();
-  assertEquals(heard, ["outcomes"]);
+  assertEquals(received, ["outcomes"]);
 });
 
 Deno.test("ThreadChannel marks the last of consecutive batches with the same op", async () => {

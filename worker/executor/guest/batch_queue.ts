@@ -11,7 +11,7 @@ interface Node {
 }
 
 /** A queue of batches. */
-export class Inbox {
+export class BatchQueue {
   #first: Node | undefined = undefined;
   #last: Node | undefined = undefined;
 

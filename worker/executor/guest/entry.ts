@@ -45,7 +45,7 @@ delete data.ledger;
 const channel = new ThreadChannel<ThreadReport, ThreadCommand>(port, mailboxes, false);
 const post = (report: ThreadReport): void => {
   if (report.op === "outcomes") channel.post(report, transferList(report.bytes));
-  else channel.post(report, report.op === "link" ? movedWith(report.message) : []);
+  else channel.post(report, report.op === "proxy" ? movedWith(report.message) : []);
 };
 
 /** Milliseconds between checks for a heap overflow while asynchronous tasks are pending. */

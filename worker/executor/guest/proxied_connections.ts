@@ -7,7 +7,7 @@ import { freeChunk, type ProxyMessage, Receipts } from "../connection_proxy.ts";
 type Post = (message: ProxyMessage) => void;
 
 /** The proxied connections of one thread. */
-export class TaskConnections {
+export class ProxiedConnections {
   readonly #post: Post;
   readonly #connections = new Map<number, TaskConnection>();
   readonly #counter: { messages: number };

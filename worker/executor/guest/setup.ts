@@ -28,7 +28,7 @@ import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/shared_task_status.ts";
 import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/actor_handles.ts";
-import { TaskConnections } from "./proxied_connections.ts";
+import { ProxiedConnections } from "./proxied_connections.ts";
 import { watchUnlisted } from "./actors/thread_activity.ts";
 import { setHooks } from "./modules/module_versions.ts";
 import type { ActiveTasks } from "./task/active_tasks.ts";
@@ -138,14 +138,14 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     readAheadBytes: () => host.governor.readAheadBytes,
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
   });
-  const links = new TaskConnections((message) => post({ op: "link", message }), pauses);
+  const connections = new ProxiedConnections((message) => post({ op: "proxy", message }), pauses);
   registerTaskServices({
     scheduler: settings.scheduler,
     clientSettings: settings.clientSettings,
     sandbox: settings.permissions?.chosen,
     task: () => loop.tasks.caller(),
     program: () => loop.program.id,
-    open: (address, expect, first) => links.open(address, expect, first),
+    open: (address, expect, first) => connections.open(address, expect, first),
     secede: () => loop.secede(loop.tasks.caller()),
     noteClient: () => noteClient(loop.tasks),
   });
@@ -184,7 +184,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     if (command.op === "close") end();
     else if (command.op === "collect-garbage") host.governor.onRequest(command.isTight);
     else if (command.op === "interrupt") loop.tasks.interrupt(command.slot);
-    else if (command.op === "link") links.handle(command.message);
+    else if (command.op === "proxy") connections.handle(command.message);
     else if (command.op === "calls") calls.handle(command);
     else loop.handle(command);
   };

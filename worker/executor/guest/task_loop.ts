@@ -16,7 +16,7 @@ import { type Builtins, type Change, isArrayIterationIntact } from "./guards/res
 import { type Program, programOf, programs } from "./programs/program.ts";
 import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { isReschedule, skippedInputsOf } from "../reschedule.ts";
-import { Inbox } from "./batch_queue.ts";
+import { BatchQueue } from "./batch_queue.ts";
 import { ActiveTasks } from "./task/active_tasks.ts";
 import { type Batch, Job } from "./task/thread_task_state.ts";
 import { encodeResult } from "./encode_result.ts";
@@ -25,7 +25,7 @@ import { sparesOf } from "./inputs/spare_buffers.ts";
 import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { shareCapturedBy } from "./functions/closure_function.ts";
 import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
-import { LoadedFunctions } from "./functions/function_cache.ts";
+import { FunctionCache } from "./functions/function_cache.ts";
 import { explainImportError, isFailedDownload, needsNewThread } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./yield_for_io.ts";
@@ -34,7 +34,7 @@ import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
 import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
 import { RunSpans } from "./task/tracing_spans.ts";
-import { Series } from "./task/task_chain_limits.ts";
+import { SeriesLimits } from "./task/task_chain_limits.ts";
 import { CHECKS, SHARED_CHECKS } from "./guards/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
 import type { TaskSettings } from "../task_settings.ts";
@@ -108,12 +108,12 @@ export class TaskLoop<Large> {
   readonly #parts: TaskLoopParts<Large>;
   readonly #slots: Slots;
   readonly #settings: TaskSettings;
-  readonly #functions: LoadedFunctions;
+  readonly #functions: FunctionCache;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
   /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
-  readonly #series: Series | undefined;
-  readonly #inbox = new Inbox();
+  readonly #series: SeriesLimits | undefined;
+  readonly #inbox = new BatchQueue();
   #queue: Job[] = [];
   #next = 0;
   /** Whether the awaited task is a crash suspect that must run alone. */
@@ -147,10 +147,10 @@ export class TaskLoop<Large> {
     this.#outcomes = new OutcomeBatch(parts.large, parts.sliced);
     this.#slots = parts.slots;
     this.#settings = parts.settings;
-    this.#series = parts.settings.keepsState ? new Series() : undefined;
+    this.#series = parts.settings.keepsState ? new SeriesLimits() : undefined;
     const { loopChecks, tasksPerThread } = parts.settings;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
-    this.#functions = new LoadedFunctions(loopChecks ? texts : undefined);
+    this.#functions = new FunctionCache(loopChecks ? texts : undefined);
     this.tasks = new ActiveTasks(parts.slots, parts.settings, this);
     callImportedBy(callLater);
     shareCapturedBy((values) => {

@@ -71,15 +71,15 @@ export function encodeCallReply(
 
 /** Encodes any other command. */
 export function encodeCommand(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
-  if (command.op !== "link") return encodeIpcMessage(IpcKind.tasks, command, []);
-  const { record, buffers } = linkParts(command.message);
+  if (command.op !== "proxy") return encodeIpcMessage(IpcKind.tasks, command, []);
+  const { record, buffers } = proxyParts(command.message);
   return encodeIpcMessage(IpcKind.tasks, record, [NO_SLOTS, ...buffers]);
 }
 
 /** Splits a proxied connection's message into its fields and its data buffer. */
-function linkParts(message: ProxyMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
+function proxyParts(message: ProxyMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
   const { bytes, ...rest } = message as ProxyMessage & { readonly bytes?: ArrayBuffer };
-  return { record: { op: "link", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
+  return { record: { op: "proxy", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
 }
 
 /**
@@ -107,11 +107,11 @@ export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadComman
       headers: readonly SerializedHeader[];
       keeping: CacheUpdate | null;
     };
-  if (record.op === "link") {
+  if (record.op === "proxy") {
     const [bytes] = given.buffers;
     return bytes === undefined
       ? record
-      : { op: "link", message: { ...record.message, bytes } as ProxyMessage };
+      : { op: "proxy", message: { ...record.message, bytes } as ProxyMessage };
   }
   if (!("text" in record)) return record;
   const { op, text, headers, keeping } = record;
@@ -127,8 +127,8 @@ export function encodeReport(report: ThreadReport<Piece>): Piece[];
 export function encodeReport(
   report: ThreadReport<Piece>,
 ): Piece[] {
-  if (report.op === "link") {
-    const { record, buffers } = linkParts(report.message);
+  if (report.op === "proxy") {
+    const { record, buffers } = proxyParts(report.message);
     return encodeIpcMessage(IpcKind.tasks, record, buffers);
   }
   if (report.op !== "outcomes" && report.op !== "calls") {
@@ -194,7 +194,7 @@ function taskReport(
     case "secede":
       check(typeof slot === "number");
       return { op, slot };
-    case "link":
+    case "proxy":
       return { op, message: linkMessage(record["message"], arena) };
     case "ready":
       check(typeof timeOrigin === "number");

@@ -96,9 +96,9 @@ Deno.test("commandFrom attaches the data buffer to a proxied connection's messag
       { kind: "taken", id: 4 },
     ] as const
   ) {
-    const given = await sent(encodeCommand({ op: "link", message }));
+    const given = await sent(encodeCommand({ op: "proxy", message }));
     assertEquals(commandFrom({ ...given, buffers: given.buffers.slice(1) }, new KeptFrames()), {
-      op: "link",
+      op: "proxy",
       message,
     });
   }
@@ -111,18 +111,21 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
     { op: "log", level: "info", text: "a", slot: -1 },
     { op: "unusable", reason: "a task did it", functionHash: undefined },
     { op: "secede", slot: 3 },
-    { op: "link", message: { kind: "open", id: 1, address: "tls://h:1", expect: "scheduler" } },
-    { op: "link", message: { kind: "bytes", id: 1, bytes: new Uint8Array([1, 2]).buffer } },
-    { op: "link", message: { kind: "taken", id: 1 } },
-    { op: "link", message: { kind: "end", id: 1, error: null } },
+    { op: "proxy", message: { kind: "open", id: 1, address: "tls://h:1", expect: "scheduler" } },
+    { op: "proxy", message: { kind: "bytes", id: 1, bytes: new Uint8Array([1, 2]).buffer } },
+    { op: "proxy", message: { kind: "taken", id: 1 } },
+    { op: "proxy", message: { kind: "end", id: 1, error: null } },
   ];
   for (const report of reports) assertEquals(reportFrom(await sent(encodeReport(report))), report);
   const wrong: readonly Readonly<Record<string, unknown>>[] = [
     ...[{}, { op: "run" }, { op: "ready" }, { op: "stray", text: 1 }, { op: "log", text: "a", slot: 0 }],
     ...[{ op: "log", level: "fatal", text: "a", slot: 0 }, { op: "outcomes", text: "[]" }],
     ...[{ op: "outcomes", text: "[]", headers: [1] }, { op: "unusable" }, { op: "exit", slot: "0" }],
-    ...[{ op: "link" }, { op: "link", message: { kind: "open", id: 1 } }, { op: "link", message: { id: 1 } }],
-    { op: "link", message: { kind: "end", id: 1, error: 5 } },
+    ...[{ op: "proxy" }, { op: "proxy", message: { kind: "open", id: 1 } }, {
+      op: "proxy",
+      message: { id: 1 },
+    }],
+    { op: "proxy", message: { kind: "end", id: 1, error: 5 } },
     ...[{ op: "stray", text: LONG }, { op: "log", level: "info", text: LONG, slot: 0 }],
   ];
   for (const record of wrong) {

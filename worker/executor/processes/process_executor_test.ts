@@ -395,10 +395,10 @@ Deno.test("ProcessExecutor recovers from a period in which the system can't spaw
 Deno.test("ProcessExecutor makes a process free a large input before the next ones pile up", async () => {
   await using harness = await Harness.startProcesses({ memoryBytes: 512 * 2 ** 20 });
   const watch = async (x: Uint8Array) => {
-    Reflect.set(globalThis, "operand", new WeakRef(x.buffer));
+    Reflect.set(globalThis, "input", new WeakRef(x.buffer));
     await new Promise((resolve) => setTimeout(resolve)); // a new WeakRef holds its target for one turn
   };
   await harness.run(watch, [null], { references: [["x", 0]], results: { x: new Uint8Array(2 ** 27) } });
-  const isFreed = () => Reflect.get(globalThis, "operand").deref() === undefined;
+  const isFreed = () => Reflect.get(globalThis, "input").deref() === undefined;
   assertEquals(await harness.run(isFreed), true);
 });

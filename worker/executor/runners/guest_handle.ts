@@ -92,9 +92,9 @@ export abstract class GuestHandle<Large> {
 
   /** Handles the reports that mean the same from a thread and from a process. */
   protected onReport(
-    report: Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "link" }>,
+    report: Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" }>,
   ): void {
-    if (report.op === "link") return this.#onProxyMessage(report.message);
+    if (report.op === "proxy") return this.#onProxyMessage(report.message);
     if (report.op === "stray") {
       const kind = this.#sandbox === undefined ? "thread" : "process";
       return logger.warning(`Uncaught error in ${kind} ${this.runner.number}, ${report.text}`);
@@ -112,7 +112,7 @@ export abstract class GuestHandle<Large> {
 
   /** Passes a message to the proxy for the connections of tasks' clients. */
   #onProxyMessage(message: ProxyMessage): void {
-    const answer = (given: ProxyMessage) => this.post({ op: "link", message: given });
+    const answer = (given: ProxyMessage) => this.post({ op: "proxy", message: given });
     this.#proxy ??= this.#options.startProxy?.(answer, this.#sandbox);
     if (this.#proxy !== undefined && !this.runner.hasHadClients) this.send({ op: "client-opened" });
     if (this.#proxy !== undefined) this.#proxy.handle(message);

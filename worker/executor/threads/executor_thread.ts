@@ -118,7 +118,7 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
   }
 
   protected post(command: ControlCommand): void {
-    if (!this.#isEnded) this.#channel.post(command, command.op === "link" ? movedWith(command.message) : []);
+    if (!this.#isEnded) this.#channel.post(command, command.op === "proxy" ? movedWith(command.message) : []);
   }
 
   withdraw(slots: readonly number[], includesFinished: boolean): void {

@@ -16,8 +16,8 @@ Deno.test("startThreadsAhead pre-starts a thread, which an executor with the sam
   const address = "tcp://127.0.0.1:1" as Address;
   await using fitting = await Harness.start({ heapBytes: HEAP, address });
   assert(await threadOf(fitting) < await threadOf(other));
-  const told = async (module: string) => (await import(module)).currentTask().worker as string;
-  assertEquals(await fitting.run(told, [import.meta.resolve("../current_task.ts")]), address);
+  const workerOf = async (module: string) => (await import(module)).currentTask().worker as string;
+  assertEquals(await fitting.run(workerOf, [import.meta.resolve("../current_task.ts")]), address);
 });
 
 Deno.test("startThreadsAhead leaves no thread to executors once it is disposed of", async () => {

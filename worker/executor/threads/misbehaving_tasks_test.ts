@@ -177,8 +177,8 @@ Deno.test("ThreadExecutor tells which task changed a built-in, once for each fun
   await harness.run(() => void (Math.max = () => 0), [], { key: "third" });
   await harness.run(() => void Object.setPrototypeOf(Map.prototype, null), [], { key: "fourth" });
   await log.line(/Task "fourth" changed/);
-  const told = log.lines.filter((line) => line.includes("changed"));
-  assertEquals(told.map((line) => /Task ".*$/.exec(line)?.[0]), [
+  const logged = log.lines.filter((line) => line.includes("changed"));
+  assertEquals(logged.map((line) => /Task ".*$/.exec(line)?.[0]), [
     `Task "first" changed Array.prototype.map`,
     `Task "third" changed Math.max`,
     `Task "fourth" changed the prototype of Map.prototype`,
@@ -211,9 +211,9 @@ Deno.test("ThreadExecutor goes on after a timer that a task left behind blocks i
   // An asynchronous task would be cut off if it started before the timer fires.
   const double = (xs: readonly number[]) => xs.map((x) => 2 * x);
   await harness.run(leave, [path]);
-  let told: string | undefined;
-  const blocked = log.line(/starts no task/).then((line) => told = line);
-  while (told === undefined) { // the first of them may run before the timer
+  let logged: string | undefined;
+  const blocked = log.line(/starts no task/).then((line) => logged = line);
+  while (logged === undefined) { // the first of them may run before the timer
     assertEquals(await harness.run(double, [[1, 2]]), [2, 4]);
   }
   assertMatch(await blocked, /a timer that a task left behind/);

@@ -53,7 +53,7 @@ Deno.test("ThreadExecutor ends a recursion of functions that catch what they thr
   await using harness = await Harness.start();
   await using begun = new Begun();
   const recurse = (path: string) => {
-    let isTold = false;
+    let isReported = false;
     const report = () => {
       Deno.writeTextFileSync(path, "begun"); // fails as long as the stack is full
       return true;
@@ -63,7 +63,7 @@ Deno.test("ThreadExecutor ends a recursion of functions that catch what they thr
       try {
         return down(n);
       } catch {
-        isTold ||= report();
+        isReported ||= report();
         return down(0);
       }
     };

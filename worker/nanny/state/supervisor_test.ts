@@ -7,14 +7,14 @@ const ALIVE = { op: "alive", memory: 1 } as const;
 const TICK = { op: "tick" } as const;
 const KILLED = { op: "exit", code: 137, signal: "SIGKILL" } as const;
 
-/** A supervisor after some stimuli; `say` sends more, and returns their effects except for log lines. */
-function supervise(...stimuli: NannyStimulus[]): { say(...stimuli: NannyStimulus[]): unknown[] } {
+/** A supervisor after some stimuli; `feed` sends more, and returns their effects except for log lines. */
+function supervise(...stimuli: NannyStimulus[]): { feed(...stimuli: NannyStimulus[]): unknown[] } {
   const supervisor = new Supervisor(OPTIONS);
-  const say = (...some: NannyStimulus[]) => {
+  const feed = (...some: NannyStimulus[]) => {
     return some.flatMap((one) => supervisor.handle(one)).filter(({ op }) => op !== "log").map(short);
   };
-  say({ op: "start" }, ...stimuli);
-  return { say };
+  feed({ op: "start" }, ...stimuli);
+  return { feed };
 }
 
 function short(effect: NannyEffect): string {
@@ -38,7 +38,7 @@ Deno.test("Supervisor starts a process, and another one when it dies", () => {
   for (
     const end of [KILLED, exit(0), exit(4), exit(139), { op: "exit", code: 129, signal: "SIGHUP" } as const]
   ) {
-    assertEquals(supervise(UP).say(end), ["spawn"]);
+    assertEquals(supervise(UP).feed(end), ["spawn"]);
   }
 });
 
@@ -53,83 +53,83 @@ Deno.test("Supervisor marks a process as a replacement, and notes whether its pr
 });
 
 Deno.test("Supervisor backs off from a crash loop, until a worker stays up", () => {
-  const { say } = supervise(UP);
+  const { feed } = supervise(UP);
   const pauses = [0, 2, 4, 8, 16, 32, 60, 60];
   for (const pause of pauses) {
-    if (pause === 0) assertEquals(say(KILLED), ["spawn"]);
+    if (pause === 0) assertEquals(feed(KILLED), ["spawn"]);
     else {
-      assertEquals(say(KILLED, ...ticks(pause - 1)), []);
-      assertEquals(say(TICK), ["spawn"]);
+      assertEquals(feed(KILLED, ...ticks(pause - 1)), []);
+      assertEquals(feed(TICK), ["spawn"]);
     }
-    say(UP, ALIVE);
+    feed(UP, ALIVE);
   }
-  for (let i = 0; i < 60; i++) assertEquals(say(TICK, ALIVE), []);
-  assertEquals(say(KILLED), ["spawn"]);
+  for (let i = 0; i < 60; i++) assertEquals(feed(TICK, ALIVE), []);
+  assertEquals(feed(KILLED), ["spawn"]);
 });
 
 Deno.test("Supervisor exits with the worker's code after a failed start, a usage error or a lost scheduler", () => {
   for (const code of [1, 2, 3]) {
-    const { say } = code === 1 ? supervise() : supervise(UP);
-    assertEquals(say(exit(code)), [`end ${code}`]);
-    assertEquals(say({ op: "restart", reason: "late" }, TICK, KILLED), []);
+    const { feed } = code === 1 ? supervise() : supervise(UP);
+    assertEquals(feed(exit(code)), [`end ${code}`]);
+    assertEquals(feed({ op: "restart", reason: "late" }, TICK, KILLED), []);
   }
 });
 
 Deno.test("Supervisor exits with 0 after the worker was closed permanently", () => {
-  assertEquals(supervise(UP, { op: "leaving" }).say(exit(0)), ["end 0"]);
+  assertEquals(supervise(UP, { op: "leaving" }).feed(exit(0)), ["end 0"]);
 });
 
 Deno.test("Supervisor kills a process that sends no heartbeats, and starts another", () => {
-  const { say } = supervise(UP, ALIVE);
-  assertEquals(say(...ticks(3), ALIVE, ...ticks(3)), []);
-  assertEquals(say(TICK), ["kill"]);
-  assertEquals(say(KILLED), ["spawn"]);
+  const { feed } = supervise(UP, ALIVE);
+  assertEquals(feed(...ticks(3), ALIVE, ...ticks(3)), []);
+  assertEquals(feed(TICK), ["kill"]);
+  assertEquals(feed(KILLED), ["spawn"]);
 });
 
 Deno.test("Supervisor allows ten minutes for loading modules before the first heartbeat", () => {
-  const { say } = supervise();
-  assertEquals(say(...ticks(600)), []);
-  assertEquals(say(TICK), ["kill"]);
+  const { feed } = supervise();
+  assertEquals(feed(...ticks(600)), []);
+  assertEquals(feed(TICK), ["kill"]);
 });
 
 Deno.test("Supervisor kills a process that uses too much memory, if there is a limit", () => {
-  const { say } = supervise(UP);
-  assertEquals(say({ op: "alive", memory: 950 }), []);
-  assertEquals(say({ op: "alive", memory: 951 }, { op: "alive", memory: 952 }), ["memory-exceeded"]);
-  assertEquals(say(KILLED), ["spawn"]);
-  assertEquals(say({ op: "alive", memory: 2000 }), []); // the limit is not known yet
-  assertEquals(say({ op: "up", memoryLimit: 0 }, { op: "alive", memory: 1e12 }), []);
+  const { feed } = supervise(UP);
+  assertEquals(feed({ op: "alive", memory: 950 }), []);
+  assertEquals(feed({ op: "alive", memory: 951 }, { op: "alive", memory: 952 }), ["memory-exceeded"]);
+  assertEquals(feed(KILLED), ["spawn"]);
+  assertEquals(feed({ op: "alive", memory: 2000 }), []); // the limit is not known yet
+  assertEquals(feed({ op: "up", memoryLimit: 0 }, { op: "alive", memory: 1e12 }), []);
 });
 
 Deno.test("Supervisor restarts on demand: asks first, then kills, and starts another at once", () => {
   const restart = { op: "restart", reason: "test" } as const;
-  const { say } = supervise(UP);
-  assertEquals(say(restart, restart), ["ask"]);
-  assertEquals(say({ op: "leaving" }, exit(0)), ["spawn"]);
-  assertEquals(say(UP, restart, ...ticks(3)), ["ask"]);
-  assertEquals(say(TICK), ["kill"]);
-  assertEquals(say(KILLED), ["spawn"]);
-  say(KILLED, KILLED); // the next start is delayed by the back-off
-  assertEquals(say(restart), ["spawn"]);
+  const { feed } = supervise(UP);
+  assertEquals(feed(restart, restart), ["ask"]);
+  assertEquals(feed({ op: "leaving" }, exit(0)), ["spawn"]);
+  assertEquals(feed(UP, restart, ...ticks(3)), ["ask"]);
+  assertEquals(feed(TICK), ["kill"]);
+  assertEquals(feed(KILLED), ["spawn"]);
+  feed(KILLED, KILLED); // the next start is delayed by the back-off
+  assertEquals(feed(restart), ["spawn"]);
 });
 
 Deno.test("Supervisor exits with 0 when asked to close, however the worker exits, and does not restart it", () => {
   const close = { op: "close", isGraceful: true } as const;
   for (const end of [exit(0), exit(1), exit(3), KILLED]) {
-    const { say } = supervise(UP);
-    assertEquals(say(close), ["ask gracefully"]);
-    assertEquals(say({ op: "restart", reason: "late" }), []);
-    assertEquals(say(end), ["end 0"]);
+    const { feed } = supervise(UP);
+    assertEquals(feed(close), ["ask gracefully"]);
+    assertEquals(feed({ op: "restart", reason: "late" }), []);
+    assertEquals(feed(end), ["end 0"]);
   }
-  const { say } = supervise(UP, KILLED, KILLED);
-  assertEquals(say(close), ["end 0"]);
+  const { feed } = supervise(UP, KILLED, KILLED);
+  assertEquals(feed(close), ["end 0"]);
 });
 
 Deno.test("Supervisor allows 15 seconds for a graceful close, and 4 after a second request", () => {
-  const { say } = supervise(UP);
-  assertEquals(say({ op: "close", isGraceful: true }, ...ticks(14)), ["ask gracefully"]);
-  assertEquals(say(TICK), ["kill"]);
-  const { say: other } = supervise(UP);
+  const { feed } = supervise(UP);
+  assertEquals(feed({ op: "close", isGraceful: true }, ...ticks(14)), ["ask gracefully"]);
+  assertEquals(feed(TICK), ["kill"]);
+  const { feed: other } = supervise(UP);
   assertEquals(
     other({ op: "close", isGraceful: true }, { op: "close", isGraceful: false }, ...ticks(3)),
     ["ask gracefully", "ask"],
@@ -139,11 +139,11 @@ Deno.test("Supervisor allows 15 seconds for a graceful close, and 4 after a seco
 
 Deno.test("Supervisor ignores the worker's exit code after a requested restart", () => {
   const restart = { op: "restart", reason: "test" } as const;
-  assertEquals(supervise(UP, restart).say(exit(1)), ["spawn"]);
-  const { say } = supervise(restart, UP); // it came up too late
-  assertEquals(say(...ticks(4)), ["kill"]);
+  assertEquals(supervise(UP, restart).feed(exit(1)), ["spawn"]);
+  const { feed } = supervise(restart, UP); // it came up too late
+  assertEquals(feed(...ticks(4)), ["kill"]);
   // The signal takes precedence over the exit code.
-  assertEquals(supervise(UP).say({ op: "exit", code: 1, signal: "SIGABRT" }), ["spawn"]);
+  assertEquals(supervise(UP).feed({ op: "exit", code: 1, signal: "SIGABRT" }), ["spawn"]);
 });
 
 Deno.test("Supervisor logs what happened and what it does", () => {
@@ -179,15 +179,15 @@ Deno.test("Supervisor spawns no process before the start stimulus", () => {
 });
 
 Deno.test("Supervisor counts exit code 0 as a death if the worker never registered", () => {
-  const { say } = supervise();
-  assertEquals(say(exit(0)), ["spawn"]);
-  assertEquals(say(exit(0), TICK), []);
-  assertEquals(say(TICK), ["spawn"]);
-  assertEquals(say(UP, exit(0), UP, exit(0)), ["spawn", "spawn"], "as at the end of a short lifetime");
+  const { feed } = supervise();
+  assertEquals(feed(exit(0)), ["spawn"]);
+  assertEquals(feed(exit(0), TICK), []);
+  assertEquals(feed(TICK), ["spawn"]);
+  assertEquals(feed(UP, exit(0), UP, exit(0)), ["spawn", "spawn"], "as at the end of a short lifetime");
 });
 
 Deno.test("Supervisor counts exit code 1 as a crash if the worker had registered", () => {
-  assertEquals(supervise(UP).say(exit(1)), ["spawn"]);
+  assertEquals(supervise(UP).feed(exit(1)), ["spawn"]);
 });
 
 Deno.test("Supervisor retries with back-off if a respawn fails for lack of system resources", () => {
@@ -199,8 +199,8 @@ Deno.test("Supervisor retries with back-off if a respawn fails for lack of syste
     level: "error",
     text: "No room. Trying again in 2 s",
   }]);
-  const { say } = supervise(UP, exit(0));
-  assertEquals([say(refused), say(refused, TICK), say(TICK)], [["spawn"], [], ["spawn"]]);
-  assertEquals(say({ ...refused, mayPass: false }), ["end 1"]);
-  assertEquals(supervise().say(refused), ["end 1"], "whoever starts the nanny is told at once");
+  const { feed } = supervise(UP, exit(0));
+  assertEquals([feed(refused), feed(refused, TICK), feed(TICK)], [["spawn"], [], ["spawn"]]);
+  assertEquals(feed({ ...refused, mayPass: false }), ["end 1"]);
+  assertEquals(supervise().feed(refused), ["end 1"], "whoever starts the nanny is told at once");
 });

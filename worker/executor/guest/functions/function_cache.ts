@@ -21,7 +21,7 @@ const LONGEST_DECAY = 0.9;
  * occasionally, as on a cache miss. Before each run of a slow function, the buffered outcomes of earlier
  * tasks are sent. In total, that costs only a few percent of those N ms.
  */
-const WARY_RUNS_PER_MS = 1;
+const UNBATCHED_RUNS_PER_MS = 1;
 
 /** A task function, compiled lazily from its body. */
 export class LoadedFunction {
@@ -29,7 +29,7 @@ export class LoadedFunction {
   #body: Uint8Array | undefined;
   readonly #checks: CheckSnippets | undefined;
   #fn: TaskFunction | undefined = undefined;
-  #waryRuns = 0;
+  #unbatchedRuns = 0;
   /** Duration of the longest recent run in milliseconds; `Infinity` before the first run. */
   longest = Infinity;
   /**
@@ -73,12 +73,12 @@ export class LoadedFunction {
   ran(milliseconds: number): void {
     const before = this.longest === Infinity ? 0 : this.longest * LONGEST_DECAY;
     this.longest = milliseconds > before ? milliseconds : before;
-    this.#waryRuns = Math.max(this.#waryRuns - 1, Math.floor(WARY_RUNS_PER_MS * milliseconds));
+    this.#unbatchedRuns = Math.max(this.#unbatchedRuns - 1, Math.floor(UNBATCHED_RUNS_PER_MS * milliseconds));
   }
 
   /** Whether the next run may take longer than `milliseconds`, judging by recent runs. */
   mayOutlast(milliseconds: number): boolean { // hot: per task
-    return this.longest > milliseconds || this.#waryRuns > 0;
+    return this.longest > milliseconds || this.#unbatchedRuns > 0;
   }
 }
 
@@ -86,7 +86,7 @@ export class LoadedFunction {
  * A thread's functions, by hash. A client releases a function within seconds of its last task, so the most
  * recently released ones stay cached. If one is submitted again, V8 still has its optimized code.
  */
-export class LoadedFunctions {
+export class FunctionCache {
   readonly #checks: CheckSnippets | undefined;
   readonly #given = new Map<FunctionHash, LoadedFunction>();
   /** Released functions that are still cached, oldest first. */

@@ -1,10 +1,10 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
 import { functionBody } from "../../../../client/functions/function_source.ts";
 import type { TaskFunction } from "./load_function.ts";
-import { LoadedFunction, LoadedFunctions } from "./function_cache.ts";
+import { FunctionCache, LoadedFunction } from "./function_cache.ts";
 
 /** Adds a function, compiles it, and releases it. */
-function use(functions: LoadedFunctions, source: string): TaskFunction | undefined {
+function use(functions: FunctionCache, source: string): TaskFunction | undefined {
   const { hash, body } = functionBody((0, eval)(`(${source})`));
   functions.add(hash, body);
   const fn = functions.get(hash)?.get();
@@ -13,8 +13,8 @@ function use(functions: LoadedFunctions, source: string): TaskFunction | undefin
   return fn;
 }
 
-Deno.test("LoadedFunctions compiles a released function again only after many others", () => {
-  const functions = new LoadedFunctions(undefined);
+Deno.test("FunctionCache compiles a released function again only after many others", () => {
+  const functions = new FunctionCache(undefined);
   const useOthers = (count: number) => {
     for (let i = 0; i < count; i++) use(functions, `() => ${i}`);
   };
@@ -25,15 +25,15 @@ Deno.test("LoadedFunctions compiles a released function again only after many ot
   assertNotStrictEquals(use(functions, "(x) => x + 1"), first);
 });
 
-Deno.test("LoadedFunctions keeps no released function that is large, or that may hold values", () => {
-  const functions = new LoadedFunctions(undefined);
+Deno.test("FunctionCache keeps no released function that is large, or that may hold values", () => {
+  const functions = new FunctionCache(undefined);
   for (const source of [`() => "${"x".repeat(20_000)}"`, "function keep(x) { keep.last = x; }"]) {
     assertNotStrictEquals(use(functions, source), use(functions, source));
   }
 });
 
-Deno.test("LoadedFunctions resets the run time of a released function, so that outcomes are flushed before it", () => {
-  const functions = new LoadedFunctions(undefined);
+Deno.test("FunctionCache resets the run time of a released function, so that outcomes are flushed before it", () => {
+  const functions = new FunctionCache(undefined);
   const { hash, body } = functionBody((x: number) => x);
   functions.add(hash, body);
   functions.get(hash)?.get();

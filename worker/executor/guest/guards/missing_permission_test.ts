@@ -7,7 +7,7 @@ const missing = (what: string, flag: string) =>
   new Deno.errors.NotCapable(`Requires ${what}, run again with the --allow-${flag} flag`);
 
 Deno.test("explainPermissionError says which flag of the worker gives a task its permission", () => {
-  const said = (what: string, flag: string, given?: string, byClient = false) => {
+  const adviceFor = (what: string, flag: string, given?: string, byClient = false) => {
     const error = new Error("Cannot begin", { cause: missing(what, flag) });
     const chosen = permissionsFrom(given);
     explainPermissionError(error, given === undefined ? undefined : { text: given, byClient, chosen });
@@ -16,18 +16,18 @@ Deno.test("explainPermissionError says which flag of the worker gives a task its
     return message.replace(/^.*?: /, "");
   };
   const nanny = 'to its flags, to --deno-flags if it has a nanny, or to "remoteFlags" of its SSHCluster';
-  assertEquals(said('read access to "/data/x"', "read"), `add --allow-read=/data/x ${nanny}`);
-  assertEquals(said('write access to "/my data"', "write"), `add --allow-write="/my data" ${nanny}`);
-  assertEquals(said("env access", "env"), `add --allow-env ${nanny}`);
+  assertEquals(adviceFor('read access to "/data/x"', "read"), `add --allow-read=/data/x ${nanny}`);
+  assertEquals(adviceFor('write access to "/my data"', "write"), `add --allow-write="/my data" ${nanny}`);
+  assertEquals(adviceFor("env access", "env"), `add --allow-env ${nanny}`);
   const start = "start it with --task-permissions";
-  assertEquals(said('net access to "example.com:80"', "net", "none"), `${start} net=example.com:80`);
-  assertEquals(said('read access to "/x"', "read", "net,read=/data"), `${start} net,read=/data,read=/x`);
-  assertEquals(said('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
+  assertEquals(adviceFor('net access to "example.com:80"', "net", "none"), `${start} net=example.com:80`);
+  assertEquals(adviceFor('read access to "/x"', "read", "net,read=/data"), `${start} net,read=/data,read=/x`);
+  assertEquals(adviceFor('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
   // With npm, a task can read any file. So that grant is suggested only if the task already may.
   const npm = 'import access to "registry.npmjs.org:443"';
-  assertEquals(said(npm, "import", "read=/data"), "bundle the package into the task's module");
-  assertEquals(said(npm, "import", "none", true), "bundle the package into the task's module");
-  assertEquals(said(npm, "import", "read"), `${start} read,import=registry.npmjs.org:443`);
+  assertEquals(adviceFor(npm, "import", "read=/data"), "bundle the package into the task's module");
+  assertEquals(adviceFor(npm, "import", "none", true), "bundle the package into the task's module");
+  assertEquals(adviceFor(npm, "import", "read"), `${start} read,import=registry.npmjs.org:443`);
 });
 
 Deno.test("explainPermissionError never suggests a sandbox that would be refused", () => {

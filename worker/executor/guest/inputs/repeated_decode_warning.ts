@@ -14,7 +14,7 @@ const FREE_TIMES = 3;
 const RECENT_MAX = 64;
 
 /** Tracks the time that one function has wasted on repeated decoding in one thread. */
-export class RepeatedDecoding {
+export class RepeatedDecodeWarning {
   /** Number of times each input was decoded, by input id. */
   #times = new Map<number, number>();
   #lostMs = 0;

@@ -23,7 +23,7 @@ import type { Job } from "../task/thread_task_state.ts";
 import type { CapturedValues } from "../functions/closure_function.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
-import { RepeatedDecoding } from "./repeated_decode_warning.ts";
+import { RepeatedDecodeWarning } from "./repeated_decode_warning.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 
 const { getPrototypeOf, ownKeys } = Reflect;
@@ -101,7 +101,7 @@ export class SharedInputs {
   readonly #builtins: Pick<Builtins, "isIntact">;
   readonly #hasAdditions = watchAdditions();
   readonly #cache: InputCache<number, Cached | "uncached">;
-  readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecoding>();
+  readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecodeWarning>();
   readonly #warn: (message: string, slot: number) => void;
   /**
    * Whether the built-ins are unmodified; undefined if they must be checked again, which takes about 0.1 ms.
@@ -199,7 +199,7 @@ export class SharedInputs {
     const fn = job.fn as LoadedFunction;
     const start = now();
     const value = decode();
-    const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
+    const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecodeWarning());
     if (repeated.note(job.task, number, now() - start, fn.longest)) {
       this.#warn(warningFor(use, variable), job.slot);
     }

@@ -14,7 +14,7 @@ const SERIES_MS = 2;
 const SERIES_BYTES = 2 ** 20;
 
 /** The budget of the series that a thread is running. */
-export class Series {
+export class SeriesLimits {
   /** Key of the latest request, if it has returned. */
   #returned: Key | undefined = undefined;
   #beganAt = 0;

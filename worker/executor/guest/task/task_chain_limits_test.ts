@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
-import { Series } from "./task_chain_limits.ts";
+import { SeriesLimits } from "./task_chain_limits.ts";
 
 const [A, B] = ["a", "b"] as [Key, Key];
 
-Deno.test("Series continues only directly after a result, and within its time and byte budgets", () => {
-  const series = new Series();
+Deno.test("SeriesLimits continues only directly after a result, and within its time and byte budgets", () => {
+  const series = new SeriesLimits();
   const goesOn = (returned: Key | undefined, nbytes: number, ms: number) => {
     series.admit(undefined, 100);
     if (returned !== undefined) series.noteResult(returned, nbytes);
