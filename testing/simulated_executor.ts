@@ -22,7 +22,7 @@ import {
 } from "../worker/executor/guest/functions/load_function.ts";
 import { cleanStack } from "../worker/executor/guest/functions/stack_positions.ts";
 import { placeCarried, placeInputs } from "../worker/executor/substitute_dependencies.ts";
-import { TaskActors } from "../worker/executor/guest/actors/actor_handles.ts";
+import { TaskActors } from "../worker/executor/guest/actors/task_actors.ts";
 import { settingsOf } from "../worker/executor/task_settings.ts";
 import type {
   ExecutionOutcome,

@@ -15,7 +15,7 @@ import { SchedulerServer } from "../scheduler/scheduler_server.ts";
 import { standardState } from "../scheduler/driver/create_state_machine.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
-import { ReconnectingWorker } from "../worker/reconnect.ts";
+import { ReconnectingWorker } from "../worker/reconnecting_worker.ts";
 import { NetworkConditions, type Way } from "./network_conditions.ts";
 import { ExternalIo } from "./external_io.ts";
 import { runIn, type Surroundings, VirtualTimers } from "./virtual_timers.ts";

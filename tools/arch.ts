@@ -97,7 +97,7 @@ const rules: Rules = {
     ],
     // Only the memory governor and the client's one rule force garbage collection.
     "internal/v8/garbage_collection.ts": [
-      "worker/memory/governor.ts",
+      "worker/memory/memory_governor.ts",
       "worker/executor/guest/memory/thread_governor.ts",
       "client/futures/garbage_collector.ts",
     ],

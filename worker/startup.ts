@@ -22,7 +22,7 @@ import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import type { DespiteRestarts } from "./actors/actor_routes.ts";
 import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
-import type { WorkerCredentials } from "./driver/credentials.ts";
+import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import { chooseExecutor, executorKindOf } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
 import { OutgoingTransfers } from "./driver/outgoing_transfers.ts";
@@ -30,7 +30,7 @@ import type { StartExecutor } from "./executor/executor.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
 import { checkAddresses, contactOf, defaultHost, listenForPeers } from "./registration/addresses.ts";
-import { type WorkerParts, WorkerShell } from "./worker_server.ts";
+import { type WorkerParts, WorkerShell } from "./worker_shell.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,5 +1,6 @@
 /**
- * The public `Worker` class. The implementation is in `worker/reconnect.ts` and `worker/worker_server.ts`.
+ * The public `Worker` class. The implementation is in `worker/reconnecting_worker.ts` and
+ * `worker/worker_shell.ts`.
  */
 
 import { wrongArgument } from "../internal/errors.ts";
@@ -23,14 +24,14 @@ import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { SCHEDULER } from "../protocol/messages/types/name_validators.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "./driver/options.ts";
-import type { ReconnectingWorker } from "./reconnect.ts";
+import type { ReconnectingWorker } from "./reconnecting_worker.ts";
 
 export type { WorkerOptions } from "./driver/options.ts";
 
 const LEAVING: Validators<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
 
 /** The implementation, loaded by the first `Worker.start`, because most importers never start a worker. */
-let loaded: typeof import("./reconnect.ts") | undefined;
+let loaded: typeof import("./reconnecting_worker.ts") | undefined;
 
 /**
  * Runs tasks in threads and keeps their results. Source: https://distributed.dask.org/en/stable/worker.html
@@ -79,7 +80,7 @@ export class Worker implements AsyncDisposable {
     announceConfig(config, "worker");
     applyErrorLength(config);
     const all = { ...options, config };
-    loaded = await whileSeeding(import("./reconnect.ts"), all.security, config);
+    loaded = await whileSeeding(import("./reconnecting_worker.ts"), all.security, config);
     return new Worker(await loaded.ReconnectingWorker.start(address, all));
   }
 

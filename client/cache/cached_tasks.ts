@@ -1,6 +1,6 @@
 /**
  * Wraps the functions of tasks that use a cache. The client never reads the cache: the wrapper does that on
- * the worker (`worker/executor/guest/cache/cached_function.ts`).
+ * the worker (`worker/executor/guest/cache/cached_tasks.ts`).
  */
 
 import type { CachedBody, GraphRow } from "../../protocol/messages/types/cached_tasks.ts";

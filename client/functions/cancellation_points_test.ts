@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { loadFunction } from "../../worker/executor/guest/functions/load_function.ts";
-import { STOP } from "../../worker/executor/channel/shared_task_status.ts";
+import { STOP } from "../../worker/executor/channel/slots.ts";
 import {
   announceChecks,
   CHECKS,

@@ -13,7 +13,7 @@ import {
 import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError, encodeError, errorInfo } from "../../protocol/values/errors/remote_error.ts";
 import { FunctionLoadError } from "../../worker/executor/guest/functions/load_function.ts";
-import { TaskPermissionError } from "../../worker/executor/processes/permission_error.ts";
+import { TaskPermissionError } from "../../worker/executor/processes/task_permission_error.ts";
 import { ProcessEndedError } from "../../worker/executor/processes/task_process.ts";
 import { ThreadEndedError } from "../../worker/executor/threads/executor_thread.ts";
 import { taskError } from "./task_error.ts";

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { FunctionLoadError } from "../../worker/executor/guest/functions/load_error.ts";
+import { FunctionLoadError } from "../../worker/executor/guest/functions/function_load_error.ts";
 import { importBagFunction } from "../../worker/executor/guest/functions/bag_function.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { blocksOf, checkOutput } from "../support/docs/markdown.ts";

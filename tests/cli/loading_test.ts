@@ -48,25 +48,25 @@ const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: st
   "worker.ts": [
     "worker/nanny/launch.ts",
     "node:fs",
-    "worker/nanny/nanny_server.ts",
-    "worker/worker_server.ts",
+    "worker/nanny/nanny_shell.ts",
+    "worker/worker_shell.ts",
     "worker/executor/",
     "comm/rpc/",
     "protocol/messages/requests/scheduler_operations.ts",
     "protocol/values/serialize.ts",
   ],
   "worker/nanny/worker_process.ts": [
-    "worker/worker_server.ts",
+    "worker/worker_shell.ts",
     "node:fs",
     "comm/http/listener.ts",
     "worker/executor/processes/process_executor.ts",
-    "worker/nanny/nanny_server.ts",
+    "worker/nanny/nanny_shell.ts",
   ],
   "mod.ts": [
     "client/session/session.ts",
     "scheduler/state/",
     "worker/state/",
-    "worker/nanny/nanny_server.ts",
+    "worker/nanny/nanny_shell.ts",
   ],
 };
 

@@ -3,7 +3,7 @@ import { Client, Config, Scheduler, Worker } from "../../mod.ts";
 import { deserializeValue } from "../../protocol/values/serialize.ts";
 import { LogWatch } from "../support/logs.ts";
 import { startRole } from "../support/processes.ts";
-import { WorkerCredentials } from "../../worker/driver/credentials.ts";
+import { WorkerCredentials } from "../../worker/driver/worker_credentials.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { Store } from "../../worker/memory/store.ts";
 import { startWorkerShell } from "../../worker/startup.ts";

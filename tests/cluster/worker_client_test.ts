@@ -18,7 +18,7 @@ import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
-import { SECEDED_MAX } from "../../worker/executor/channel/shared_task_status.ts";
+import { SECEDED_MAX } from "../../worker/executor/channel/slots.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */
 const sumTree = async (depth: number, self: string): Promise<number> => {

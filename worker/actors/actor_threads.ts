@@ -11,7 +11,7 @@ import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
-import { SLOTS } from "../executor/channel/shared_task_status.ts";
+import { SLOTS } from "../executor/channel/slots.ts";
 import { Programs, Tenancy } from "../executor/programs.ts";
 import { extraThreadLimit } from "../memory/thread_limit.ts";
 

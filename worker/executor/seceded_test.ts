@@ -7,7 +7,7 @@ import { EndlessTasks } from "../../tests/support/worker/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import type { Executor } from "./executor.ts";
-import { SLOTS } from "./channel/shared_task_status.ts";
+import { SLOTS } from "./channel/slots.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {

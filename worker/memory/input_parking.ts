@@ -12,7 +12,7 @@ import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Parking } from "../executor/executor.ts";
-import type { MemoryGovernor } from "./governor.ts";
+import type { MemoryGovernor } from "./memory_governor.ts";
 import { makeWorkFolder, type WorkFolder } from "./scratch_directory.ts";
 import { WriteBuffer } from "./spill_folder.ts";
 import type { SpillingStore } from "./spilling_store.ts";

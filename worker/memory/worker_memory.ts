@@ -8,7 +8,7 @@ import { type MemoryThresholds, TRANSFER_SHARE } from "../../runtime/memory/poli
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Parking } from "../executor/executor.ts";
-import { type GovernedWorker, type MemoryGovernor, processGovernor } from "./governor.ts";
+import { type GovernedWorker, type MemoryGovernor, processGovernor } from "./memory_governor.ts";
 import { InputParking } from "./input_parking.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { MemoryStore } from "./memory_store.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { benchmark } from "./hardware_benchmarks.ts";
-import type { WorkerDriver } from "../driver/driver.ts";
+import type { WorkerDriver } from "../driver/worker_driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 

@@ -8,7 +8,7 @@ import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/pro
 import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
-import type { WorkerDriver } from "../driver/driver.ts";
+import type { WorkerDriver } from "../driver/worker_driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { OutgoingTransfers } from "../driver/outgoing_transfers.ts";
 

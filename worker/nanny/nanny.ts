@@ -1,4 +1,4 @@
-/** The public `Nanny` class. The implementation is in `worker/nanny/nanny_server.ts`. */
+/** The public `Nanny` class. The implementation is in `worker/nanny/nanny_shell.ts`. */
 
 import { applyErrorLength } from "../../comm/core/settings.ts";
 import { announceConfig, configOf } from "../../runtime/config/load.ts";
@@ -15,7 +15,7 @@ import type { Security } from "../../security/security.ts";
 import { lifetimeOf } from "../registration/lifetime.ts";
 import { WaitingProcess } from "./launch.ts";
 import { NANNY_OPTIONS, type NannyOptions, supervisorOptions } from "./options.ts";
-import type { NannyShell } from "./nanny_server.ts";
+import type { NannyShell } from "./nanny_shell.ts";
 
 export type { NannyOptions } from "./options.ts";
 
@@ -23,7 +23,7 @@ export type { NannyOptions } from "./options.ts";
  * The module that implements the nanny. The first `Nanny.start` loads it while the worker process is
  * starting.
  */
-let loaded: typeof import("./nanny_server.ts") | undefined;
+let loaded: typeof import("./nanny_shell.ts") | undefined;
 
 /**
  * Runs a worker in a child process, and restarts it when it dies, hangs or uses too much memory. Needs
@@ -163,6 +163,6 @@ export async function startNanny(
   supervisorOptions(options, config);
   applyErrorLength(config);
   await using first = ahead ?? await WaitingProcess.start(address, options, config);
-  loaded = await whileSeeding(import("./nanny_server.ts"), options.security, config);
+  loaded = await whileSeeding(import("./nanny_shell.ts"), options.security, config);
   return await loaded.NannyShell.start(address, options, first);
 }

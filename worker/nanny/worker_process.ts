@@ -16,7 +16,7 @@ import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { startThreadsAhead } from "../executor/threads/launch.ts";
 import { RETIRE_TIMEOUT_MS } from "../driver/options.ts";
-import { ReconnectingWorker } from "../reconnect.ts";
+import { ReconnectingWorker } from "../reconnecting_worker.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import { announceOwnProcess } from "../registration/exit_on_stuck_threads.ts";

@@ -22,7 +22,7 @@ import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_s
 import type { Executor } from "../executor/executor.ts";
 import { DENO_TASK_PY } from "../../protocol/messages/types/embedded.generated.ts";
 import { LOOSE_ANNOTATION } from "../../protocol/messages/types/opaque_deno_task.ts";
-import { DaskTaskDecoder } from "./task_decoder.ts";
+import { DaskTaskDecoder } from "./dask_task_decoder.ts";
 import { SCHEDULER_PLUGIN_PY } from "./embedded.generated.ts";
 
 const logger = getLogger("distributed.worker");

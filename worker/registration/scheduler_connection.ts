@@ -23,13 +23,13 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { DespiteRestarts } from "../actors/actor_routes.ts";
-import type { WorkerDriver } from "../driver/driver.ts";
+import type { WorkerDriver } from "../driver/worker_driver.ts";
 import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_commands.ts";
 import type { ConsoleLine } from "../executor/executor.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
-import type { WorkerInfoReporter } from "./worker_info.ts";
+import type { WorkerInfoReporter } from "./worker_info_reporter.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -5,7 +5,7 @@ import { isPython } from "../../comm/core/handshake.ts";
 import type { WorkerStatus } from "../../protocol/messages/types/field_validators.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { OwnExpiry } from "../../security/live/own_expiry.ts";
-import type { WorkerDriver } from "../driver/driver.ts";
+import type { WorkerDriver } from "../driver/worker_driver.ts";
 import { PauseStatus } from "../driver/pause_status.ts";
 import type { SchedulerConnection } from "./scheduler_connection.ts";
 

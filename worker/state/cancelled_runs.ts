@@ -6,7 +6,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { currentGrace } from "./grace_period.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import type { TaskState } from "./task_state.ts";
 
 /**

@@ -5,7 +5,7 @@
 
 import { AssertionError, assertTask } from "../../internal/assert.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import type {
   ExecuteFailure,
   ExecuteReschedule,

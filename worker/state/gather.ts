@@ -6,7 +6,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";

@@ -1,6 +1,6 @@
 /** Computes the grace period: how long an interrupted task has to stop before its thread is replaced. */
 
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 
 /**
  * Number of interrupted tasks that can close their own `Client` connections within one grace period. Closing

@@ -16,7 +16,7 @@ import {
   TICK,
   withdrawn,
 } from "../../tests/support/worker/worker_fixture.ts";
-import { WorkerMachine } from "./state_machine_data.ts";
+import { WorkerMachine } from "./worker_machine.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";

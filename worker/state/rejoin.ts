@@ -3,7 +3,7 @@
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { interruptAtOnce } from "./cancelled_runs.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import type { Rejoin } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { sendLongRunning, sendTaskFinished } from "./transitions_execute.ts";

@@ -16,7 +16,7 @@ import {
   type StealRequest,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { requestedFrom } from "../../protocol/messages/types/sandbox.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./task_timeouts.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";

@@ -2,7 +2,7 @@
 
 import type { Heap } from "../../internal/collections/heap.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { NO_GENERATION, State, stateName, type TaskState } from "./task_state.ts";
 

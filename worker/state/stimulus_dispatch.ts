@@ -14,7 +14,7 @@ import {
   executionWithdrawn,
   secede,
 } from "./execution_stimuli.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import {
   acquireReplicas,
   cancelCompute,

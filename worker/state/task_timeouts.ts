@@ -9,7 +9,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import type { ComputeTask } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { currentGrace } from "./grace_period.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import type { ExecutionAge } from "./stimulus.ts";
 import type { TaskState } from "./task_state.ts";
 

@@ -6,7 +6,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { cancelledRunsDeadline, endCancelledRuns } from "./cancelled_runs.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { State } from "./task_state.ts";
 import { endTimedRuns, timedRunsDeadline } from "./task_timeouts.ts";
 

@@ -7,7 +7,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { GatherFailureInfo } from "../../protocol/messages/requests/data_transfer.ts";
 import { backOff } from "./timers.ts";
-import type { Transfer, WorkerMachine } from "./state_machine_data.ts";
+import type { Transfer, WorkerMachine } from "./worker_machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";
 import type { GatherFailure, GatherNetworkFailure, GatherSuccess, UpdateData } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";

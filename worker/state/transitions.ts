@@ -8,7 +8,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import { InvalidTransition } from "../../runtime/machine/story.ts";
 import { TransitionTable } from "../../runtime/machine/transition_table.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { type Payload, State, STATE_NAMES, stateName, type TaskState } from "./task_state.ts";
 import {
   cancelledFetch,

@@ -4,7 +4,7 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";
 import { sendLongRunning, sendTaskFinished, toMemory } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";

@@ -7,7 +7,7 @@ import { assertTask } from "../../internal/assert.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reschedule, TaskFinished } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./task_timeouts.ts";
 import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";

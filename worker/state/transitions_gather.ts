@@ -4,7 +4,7 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { releasedWaiting, toMemory } from "./transitions_execute.ts";
 import { toCancelled } from "./transitions_release.ts";

@@ -4,7 +4,7 @@
  */
 
 import { assert, AssertionError } from "../../internal/assert.ts";
-import type { WorkerMachine } from "./state_machine_data.ts";
+import type { WorkerMachine } from "./worker_machine.ts";
 import { State, stateName, type TaskState } from "./task_state.ts";
 
 /**

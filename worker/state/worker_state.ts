@@ -26,7 +26,7 @@ import { heldThreads, reportThreads } from "./cancelled_runs.ts";
 import { nextDeadline } from "./timers.ts";
 import type { Instruction } from "./instruction.ts";
 import { ensureCommunicating } from "./gather.ts";
-import { WorkerMachine, type WorkerStateOptions } from "./state_machine_data.ts";
+import { WorkerMachine, type WorkerStateOptions } from "./worker_machine.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
 import { handleStimulus } from "./stimulus_dispatch.ts";
 import type { Stimulus } from "./stimulus.ts";

@@ -1,6 +1,6 @@
 /**
  * Actor handles and call batching, shared by all callers of actors: clients (`client/actors.ts`) and tasks
- * (`worker/executor/guest/actors/actor_handles.ts`). Every task thread loads this module, so it imports only
+ * (`worker/executor/guest/actors/task_actors.ts`). Every task thread loads this module, so it imports only
  * types from the other message modules.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Recovers a task of a cached graph whose inputs were skipped for an entry that its worker can't load: the
- * entry is damaged, deleted, or on another worker's disk (`worker/executor/guest/cache/cached_function.ts`).
+ * entry is damaged, deleted, or on another worker's disk (`worker/executor/guest/cache/cached_tasks.ts`).
  *
  * Those inputs are dropped like lost results, and run again with a {@linkcode SkipRule} that forbids
  * skipping. The tasks before them look at the cache anew, so that they are skipped only if that is still

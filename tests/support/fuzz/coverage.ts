@@ -57,7 +57,7 @@ const PARTS: readonly (readonly [part: string, places: readonly string[]])[] = [
   ["worker's handlers", [
     "worker/driver/scheduler_commands.ts",
     "worker/operations.ts",
-    "worker/driver/driver.ts",
+    "worker/driver/worker_driver.ts",
     "worker/memory/memory_store.ts",
     "worker/driver/task_inputs.ts",
   ]],

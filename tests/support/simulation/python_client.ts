@@ -7,7 +7,7 @@ import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
 
 /** Translates the messages that a Python client sends and receives. */
-export class PythonClientSpeech implements PeerEmulation {
+export class PythonClientEmulation implements PeerEmulation {
   onSend(_comm: VirtualComm, message: unknown): unknown {
     if (!isRecord(message) || message["op"] !== "register-client") return message;
     return { ...message, versions: { host: {}, packages: { distributed: "2026.8.0" } } };

@@ -5,7 +5,7 @@
 
 import type { Clock } from "../../../internal/async/clock.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { SlotState } from "../../../worker/executor/channel/shared_task_status.ts";
+import { SlotState } from "../../../worker/executor/channel/slots.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../../../worker/executor/executor.ts";
 import { Tenancy } from "../../../worker/executor/programs.ts";
 import type { RunnerHandle, RunnerHost } from "../../../worker/executor/runners/supervised_executor.ts";

@@ -7,8 +7,8 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { MemoryStore } from "../../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../../worker/state/worker_state.ts";
-import { WorkerCredentials } from "../../../worker/driver/credentials.ts";
-import { WorkerShell } from "../../../worker/worker_server.ts";
+import { WorkerCredentials } from "../../../worker/driver/worker_credentials.ts";
+import { WorkerShell } from "../../../worker/worker_shell.ts";
 import { startWorkerShell } from "../../../worker/startup.ts";
 import { PythonWorkerEmulation } from "./python_worker.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";

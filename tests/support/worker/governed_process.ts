@@ -2,7 +2,7 @@
 
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import { Ledger } from "../../../runtime/memory/ledger.ts";
-import { type GovernedWorker, MemoryGovernor } from "../../../worker/memory/governor.ts";
+import { type GovernedWorker, MemoryGovernor } from "../../../worker/memory/memory_governor.ts";
 import type { MemorySettings } from "../../../worker/memory/worker_memory.ts";
 
 /** The settings of a worker with a limit of 1 MB. */

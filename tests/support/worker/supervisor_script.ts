@@ -4,7 +4,7 @@
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { SlotState } from "../../../worker/executor/channel/shared_task_status.ts";
+import { SlotState } from "../../../worker/executor/channel/slots.ts";
 import type { ExecutionOutcome, StopReason } from "../../../worker/executor/executor.ts";
 import type {
   Instruction,

@@ -11,7 +11,7 @@ import type { TaskSettings } from "../task_settings.ts";
 import { isLargeString, shareString } from "./inputs/large_strings.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
-import type { Job } from "./task/thread_task_state.ts";
+import type { Job } from "./task/job.ts";
 import type { ThreadGovernor } from "./memory/thread_governor.ts";
 
 /** What a thread provides for the results of its tasks. */

@@ -21,7 +21,7 @@ import { checkModulesWith } from "./modules/module_checks.ts";
 import { noteProgram } from "./modules/lock_file_imports.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
 import { shared, transferList } from "../channel/batch_format.ts";
-import { Slots } from "../channel/shared_task_status.ts";
+import { Slots } from "../channel/slots.ts";
 import type { TaskSettings } from "../task_settings.ts";
 
 const data = workerData as ThreadData | null;

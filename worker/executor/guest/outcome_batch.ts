@@ -3,7 +3,7 @@
 import { encodeFailure } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { type SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
-import type { Job } from "./task/thread_task_state.ts";
+import type { Job } from "./task/job.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
 import { cleanStack } from "./functions/stack_positions.ts";

@@ -5,7 +5,7 @@ Deno.test("startTaskLoop exits its thread once, although both a message and the 
   // Runs in a separate thread, as the task loop replaces the console and the error listeners.
   const source = `
     import { startTaskLoop } from ${beside("./setup.ts")};
-    import { ALL, Slots } from ${beside("../channel/shared_task_status.ts")};
+    import { ALL, Slots } from ${beside("../channel/slots.ts")};
     import { Ledger } from ${beside("../../../runtime/memory/ledger.ts")};
     import { settingsOf } from ${beside("../task_settings.ts")};
     const slots = new Slots();

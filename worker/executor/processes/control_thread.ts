@@ -9,14 +9,7 @@
 
 import { parentPort } from "node:worker_threads";
 import { moduleUrl } from "../../../runtime/modules/import_module.ts";
-import {
-  FIRST_REQUEST,
-  HAS_SIGNAL,
-  type Slots,
-  SlotState,
-  STOP,
-  StopRequest,
-} from "../channel/shared_task_status.ts";
+import { FIRST_REQUEST, HAS_SIGNAL, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
 import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./ipc_framing.ts";
 
 /** The relay's start-up message from the task thread. */

@@ -12,7 +12,7 @@ import { processLedger } from "../../../runtime/memory/ledger.ts";
 import { hideWorkerGlobals } from "../guest/program_globals.ts";
 import { startTaskLoop } from "../guest/setup.ts";
 import { ThreadGovernor } from "../guest/memory/thread_governor.ts";
-import { Slots } from "../channel/shared_task_status.ts";
+import { Slots } from "../channel/slots.ts";
 import { KeptFrames } from "./frame_cache.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, encodeReport } from "./ipc_messages.ts";

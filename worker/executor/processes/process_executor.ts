@@ -19,7 +19,7 @@ import { type Runner, Task } from "../supervisor/records.ts";
 import { heapMibOf, type Sandbox, settingsOf } from "../task_settings.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
-import { TaskPermissionError } from "./permission_error.ts";
+import { TaskPermissionError } from "./task_permission_error.ts";
 import { TaskProcess } from "./task_process.ts";
 import { fetchLibraries, leaksFiles, needsLibraries } from "./deny_npm.ts";
 

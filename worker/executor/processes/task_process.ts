@@ -7,7 +7,7 @@ import { isRegistered } from "../../../runtime/telemetry/opentelemetry_api.ts";
 import type { ProcessUsage } from "../executor.ts";
 import { TaskPacker } from "../channel/task_packer.ts";
 import { CallServer } from "../channel/actor_calls.ts";
-import { SLOTS, StopRequest } from "../channel/shared_task_status.ts";
+import { SLOTS, StopRequest } from "../channel/slots.ts";
 import { type ControlCommand, GuestHandle } from "../runners/guest_handle.ts";
 import type { RunnerHandle, RunnerHost } from "../runners/supervised_executor.ts";
 import type { Observation, Outcomes } from "../supervisor/events.ts";

@@ -5,7 +5,7 @@ import { unreachable } from "../../../internal/assert.ts";
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
-import { SLOTS } from "../channel/shared_task_status.ts";
+import { SLOTS } from "../channel/slots.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,

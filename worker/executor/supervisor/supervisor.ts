@@ -11,7 +11,7 @@
 import { unreachable } from "../../../internal/assert.ts";
 import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { SlotState } from "../channel/shared_task_status.ts";
+import { SlotState } from "../channel/slots.ts";
 import type { ExecutionOutcome, StopReason } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 import { blame, secededLast } from "./crash_attribution.ts";

@@ -5,7 +5,7 @@
  * Time is counted in polls, so that a worker that was suspended does not mistake its runners for stuck.
  */
 
-import { SlotState } from "../channel/shared_task_status.ts";
+import { SlotState } from "../channel/slots.ts";
 import type { Observation } from "./events.ts";
 import type { Runner, Task } from "./records.ts";
 

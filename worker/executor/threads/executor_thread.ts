@@ -17,7 +17,7 @@ import {
   shared,
   transferList,
 } from "../channel/batch_format.ts";
-import { ALL, type Slots, SlotState, StopRequest } from "../channel/shared_task_status.ts";
+import { ALL, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import { type ControlCommand, GuestHandle, type GuestOptions } from "../runners/guest_handle.ts";
 import type { RunnerHandle, RunnerHost } from "../runners/supervised_executor.ts";
 import type { Observation, Outcomes } from "../supervisor/events.ts";

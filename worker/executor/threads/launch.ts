@@ -12,7 +12,7 @@ import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
 import type { ThreadData } from "../channel/messages.ts";
-import { Slots } from "../channel/shared_task_status.ts";
+import { Slots } from "../channel/slots.ts";
 import { heapMibOf, type TaskSettings } from "../task_settings.ts";
 
 /** URL of the module that threads run. */

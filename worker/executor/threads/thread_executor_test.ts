@@ -5,7 +5,7 @@ import { deserializeValue, serializeValue } from "../../../protocol/values/seria
 import { failure, Harness, success, waitForFile } from "../../../tests/support/worker/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
-import { SLOTS } from "../channel/shared_task_status.ts";
+import { SLOTS } from "../channel/slots.ts";
 import { ThreadEndedError } from "./executor_thread.ts";
 import { ThreadExecutor } from "./thread_executor.ts";
 

@@ -8,7 +8,7 @@ import { importModule } from "../../../../runtime/modules/import_module.ts";
 import { packageModule } from "../../../../runtime/modules/package_files.ts";
 import { isSameMinorRelease, VERSION } from "../../../../internal/versions.ts";
 import type { Imported } from "./import_function.ts";
-import { FunctionLoadError } from "./load_error.ts";
+import { FunctionLoadError } from "./function_load_error.ts";
 
 const TASKS = packageModule("bag/tasks/tasks.ts");
 

@@ -12,7 +12,7 @@ import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { THREAD } from "../actors/actor_host.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { allChecks, type Imported, isClass } from "./import_function.ts";
-import { FunctionLoadError } from "./load_error.ts";
+import { FunctionLoadError } from "./function_load_error.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

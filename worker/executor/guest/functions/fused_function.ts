@@ -21,7 +21,7 @@ import {
 } from "../../../../protocol/values/serialize.ts";
 import { currentTask } from "../../current_task.ts";
 import { placeAt } from "../../substitute_dependencies.ts";
-import type { Slots } from "../../channel/shared_task_status.ts";
+import type { Slots } from "../../channel/slots.ts";
 
 /** The function of one or more steps. */
 export interface StepFunction {

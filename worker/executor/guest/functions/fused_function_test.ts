@@ -2,9 +2,9 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { encodeSteps } from "../../../../protocol/messages/types/fused_steps.ts";
 import { encodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { hostFusedRuns } from "./fused_function.ts";
-import type { Job } from "../task/thread_task_state.ts";
+import type { Job } from "../task/job.ts";
 import * as loaded from "./load_function.ts";
-import { Slots } from "../../channel/shared_task_status.ts";
+import { Slots } from "../../channel/slots.ts";
 
 // This affects the whole isolate, so this file runs in its own (`tools/suites/test_groups.ts`).
 hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as Job);

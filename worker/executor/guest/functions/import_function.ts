@@ -16,7 +16,7 @@ import {
 import { importablePackage, isPackages, NO_PACKAGES, preparePackage } from "../modules/package_pins.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 import { noteEvaluated } from "../programs/import_effects.ts";
-import { FunctionLoadError } from "./load_error.ts";
+import { FunctionLoadError } from "./function_load_error.ts";
 
 /** A function that is ready to be called. */
 export interface Imported {

@@ -25,7 +25,7 @@ import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { type ActorHost, THREAD } from "../actors/actor_host.ts";
 import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
 import type { CachedBody } from "../../../../protocol/messages/types/cached_tasks.ts";
-import type { CachedTasks } from "../cache/cached_function.ts";
+import type { CachedTasks } from "../cache/cached_tasks.ts";
 import { setHooks } from "../modules/module_versions.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
 import { currentTask } from "../../current_task.ts";
@@ -41,8 +41,8 @@ import {
   prepareImport,
 } from "./import_function.ts";
 import { importBagFunction, importOwnExport } from "./bag_function.ts";
-import { FunctionLoadError } from "./load_error.ts";
-import { ProgramClasses } from "./task_classes.ts";
+import { FunctionLoadError } from "./function_load_error.ts";
+import { ProgramClasses } from "./program_classes.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "../guards/cancellation_checks.ts";
 
@@ -202,7 +202,7 @@ function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunc
 }
 
 /** Loads the code of caches on demand, because most threads never need it. */
-const importCache = () => import("../cache/cached_function.ts");
+const importCache = () => import("../cache/cached_tasks.ts");
 
 function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunction {
   const { folder, bodies, rows, skipped } = fields;

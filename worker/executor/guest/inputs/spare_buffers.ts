@@ -5,7 +5,7 @@
 import { memoryFor, RECYCLED_BYTES_MIN } from "../../../../internal/v8/shared_memory.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
-import type { Job } from "../task/thread_task_state.ts";
+import type { Job } from "../task/job.ts";
 import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format.ts";
 
 /**

@@ -18,7 +18,7 @@ import {
   deserializeValue,
   deserializeWithViews,
 } from "../../../../protocol/values/serialize.ts";
-import type { Batch, Job } from "../task/thread_task_state.ts";
+import type { Batch, Job } from "../task/job.ts";
 import { largeAsciiIn } from "./large_strings.ts";
 import { readParked } from "../memory/parked_inputs.ts";
 import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";

@@ -5,7 +5,7 @@ import { bytesText } from "../../../../internal/units.ts";
 import type { PackedValue } from "../../channel/batch_format.ts";
 import type { ParkedInputs } from "../../executor.ts";
 import { readExactly } from "./parked_result.ts";
-import type { Job } from "../task/thread_task_state.ts";
+import type { Job } from "../task/job.ts";
 import type { ThreadGovernor } from "./thread_governor.ts";
 
 /** Captured at load time, because tasks can replace it. */

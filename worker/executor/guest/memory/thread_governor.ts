@@ -27,8 +27,8 @@ import {
   onCollected,
 } from "../../../../internal/v8/garbage_collection.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
-import type { Slots } from "../../channel/shared_task_status.ts";
-import type { Job } from "../task/thread_task_state.ts";
+import type { Slots } from "../../channel/slots.ts";
+import type { Job } from "../task/job.ts";
 
 /** Minimum milliseconds between two measurements of memory. Less work than that allocates little. */
 export const MEASURE_MS = 10;

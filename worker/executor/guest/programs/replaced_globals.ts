@@ -10,7 +10,7 @@
  */
 
 import process from "node:process";
-import { GLOBALS } from "../guards/restore_builtins.ts";
+import { GLOBALS } from "../guards/builtins.ts";
 import { type Effect, type ImportWatcher, noteEffect } from "./import_effects.ts";
 import { callingProgram, type Program } from "./program.ts";
 

@@ -7,11 +7,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout } from "node:timers";
 import { DistributedError } from "../../../../internal/errors.ts";
 import type { ClientTask } from "../../../../runtime/task_client_interface.ts";
-import { NOBODY, type Slots, STOP } from "../../channel/shared_task_status.ts";
+import { NOBODY, type Slots, STOP } from "../../channel/slots.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 import { announceChecks, type StopChecks } from "../guards/cancellation_checks.ts";
-import { type Job, TaskInfo } from "./thread_task_state.ts";
+import { type Job, TaskInfo } from "./job.ts";
 
 const { captureStackTrace } = Error;
 

@@ -13,7 +13,7 @@ import {
 } from "../../../../protocol/values/clone/value_types.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
 import type { Group, Part } from "./closure_function.ts";
-import { FunctionLoadError } from "./load_error.ts";
+import { FunctionLoadError } from "./function_load_error.ts";
 
 /** Loads a function or class from its body. */
 type LoadPart = (body: Uint8Array) => Promise<Part>;

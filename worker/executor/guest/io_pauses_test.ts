@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Harness, success } from "../../../tests/support/worker/executor_harness.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";
-import { IoPauses } from "./yield_for_io.ts";
+import { IoPauses } from "./io_pauses.ts";
 
 /** Returns the number of polls in a pause, if the first `busy` polls find messages. */
 async function looksOf(heldMs: number, busy: number): Promise<number> {

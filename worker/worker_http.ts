@@ -19,7 +19,7 @@ import { markup } from "../internal/html_template_tags.ts";
 import { bytesText } from "../internal/units.ts";
 import type { ClientAccess } from "../protocol/messages/types/access_grant.ts";
 import type { Credentials } from "../security/live/credentials.ts";
-import type { WorkerCredentials } from "./driver/credentials.ts";
+import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import { identityOf, type ServedWorker } from "./operations.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { type MeasuredWorker, workerMetrics } from "./monitoring/prometheus.ts";

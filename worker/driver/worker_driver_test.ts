@@ -12,7 +12,7 @@ import { LaterStore } from "../../tests/support/worker/later_store.ts";
 import { MemoryStore } from "../memory/memory_store.ts";
 import type { Store } from "../memory/store.ts";
 import { FakeProcess } from "../../tests/support/worker/governed_process.ts";
-import { WorkerDriver, type WorkerDriverParts } from "./driver.ts";
+import { WorkerDriver, type WorkerDriverParts } from "./worker_driver.ts";
 import type { SchedulerMessage } from "../state/instruction.ts";
 import { WorkerState } from "../state/worker_state.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ALL, NOBODY, Slots, STOP, StopRequest } from "./shared_task_status.ts";
+import { ALL, NOBODY, Slots, STOP, StopRequest } from "./slots.ts";
 
 function cancel(slots: Slots, slot: number): void {
   slots.setCount(1);

@@ -7,7 +7,7 @@ import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
-import { type Slots, StopRequest } from "../../channel/shared_task_status.ts";
+import { type Slots, StopRequest } from "../../channel/slots.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 import { cancelledError, timeoutError } from "../../stopped_task_errors.ts";
 

@@ -4,7 +4,7 @@ import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-import { DaskTaskDecoder } from "./task_decoder.ts";
+import { DaskTaskDecoder } from "./dask_task_decoder.ts";
 
 function pickled(value: unknown): OpaqueSpec {
   return new Pickled({ "pickled-obj": encodePickle(value), "compression": [] }, []);

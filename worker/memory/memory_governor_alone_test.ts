@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
-import { processGovernor } from "./governor.ts";
+import { processGovernor } from "./memory_governor.ts";
 
 Deno.test("MemoryGovernor resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
   const used = () => Deno.memoryUsage().rss;

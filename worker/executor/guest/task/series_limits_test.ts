@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
-import { SeriesLimits } from "./task_chain_limits.ts";
+import { SeriesLimits } from "./series_limits.ts";
 
 const [A, B] = ["a", "b"] as [Key, Key];
 

@@ -26,7 +26,7 @@ import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
-import type { WorkerCredentials } from "./driver/credentials.ts";
+import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import type {
   ExecutionOutcome,
   Executor,
@@ -47,11 +47,11 @@ import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
 import { RETIRE_TIMEOUT_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
 import type { SystemMonitor } from "./driver/system_monitor.ts";
-import { WorkerDriver } from "./driver/driver.ts";
+import { WorkerDriver } from "./driver/worker_driver.ts";
 import type { WorkerMetricSources } from "./monitoring/prometheus.ts";
 import { ClientRunThreads } from "./actors/client_run_threads.ts";
 import { SchedulerConnection } from "./registration/scheduler_connection.ts";
-import { WorkerInfoReporter } from "./registration/worker_info.ts";
+import { WorkerInfoReporter } from "./registration/worker_info_reporter.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
 import { StatusReporter } from "./registration/status_reporter.ts";
 import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";

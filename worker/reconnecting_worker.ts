@@ -14,8 +14,8 @@ import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
-import { WorkerCredentials } from "./driver/credentials.ts";
-import type { WorkerHttp } from "./http.ts";
+import { WorkerCredentials } from "./driver/worker_credentials.ts";
+import type { WorkerHttp } from "./worker_http.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
 import { processUsage } from "./monitoring/heartbeat_metrics.ts";
@@ -23,7 +23,7 @@ import { workerMetrics } from "./monitoring/prometheus.ts";
 import { explainRefusal } from "./registration/refusal.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
 import { Restarted } from "./registration/scheduler_connection.ts";
-import { type WorkerParts, WorkerShell } from "./worker_server.ts";
+import { type WorkerParts, WorkerShell } from "./worker_shell.ts";
 import { startWorkerShell } from "./startup.ts";
 import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
 
@@ -106,7 +106,11 @@ export class ReconnectingWorker {
     await using stack = new AsyncDisposableStack();
     const credentials = stack.use(await WorkerCredentials.load(options));
     const http = asksForHttp(options)
-      ? await (await import("./http.ts")).WorkerHttp.start(options, credentials, () => self.worker?.shell)
+      ? await (await import("./worker_http.ts")).WorkerHttp.start(
+        options,
+        credentials,
+        () => self.worker?.shell,
+      )
       : undefined;
     stack.defer(() => http?.close());
     const monitor = parts.platform === undefined

@@ -25,7 +25,7 @@ import { collectGarbage, onCollected } from "../../internal/v8/garbage_collectio
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import { AdmissionQueue } from "./admission_queue.ts";
-import { MallocTrimmer } from "./malloc_trim.ts";
+import { MallocTrimmer } from "./malloc_trimmer.ts";
 
 const logger = getLogger("distributed.worker.memory");
 

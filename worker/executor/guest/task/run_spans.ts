@@ -7,7 +7,7 @@ import { keySplit } from "../../../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import { SpanKind } from "../../../../runtime/telemetry/opentelemetry_api.ts";
 import { markFailed, type OpenSpan, Tracing, withinSpan } from "../../../../runtime/telemetry/tracing.ts";
-import type { Job } from "./thread_task_state.ts";
+import type { Job } from "./job.ts";
 import type { TaskFunction } from "../functions/load_function.ts";
 
 /** Makes the spans of one thread. */

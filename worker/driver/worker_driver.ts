@@ -37,7 +37,7 @@ import type {
   Executor,
   Threads,
 } from "../executor/executor.ts";
-import { TaskPermissionError } from "../executor/processes/permission_error.ts";
+import { TaskPermissionError } from "../executor/processes/task_permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
 import { doesNotFit } from "../../runtime/memory/does_not_fit.ts";
 import { bytesText } from "../../internal/units.ts";

@@ -12,7 +12,7 @@ import type { Credentials } from "../../security/live/credentials.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
 import { HeartbeatMetrics } from "../monitoring/heartbeat_metrics.ts";
-import type { WorkerDriver } from "../driver/driver.ts";
+import type { WorkerDriver } from "../driver/worker_driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 
