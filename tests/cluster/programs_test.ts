@@ -333,10 +333,10 @@ for (const executor of ["threads", "processes"] as const) {
     for (let round = 0; round < 2; round++) {
       // Until the worker has seen tasks end with little memory, so that replacing the thread again is of use.
       const before = await client.submit(realm).result();
-      for (let beats = 0, last = (await worker())?.lastSeen; beats < 2;) {
+      for (let beats = 0, last = (await worker())?.metrics.time; beats < 2;) {
         await client.submit(realm).result();
-        const seen = (await worker())?.lastSeen;
-        if (String(seen) !== String(last)) beats++;
+        const seen = (await worker())?.metrics.time;
+        if (seen !== last) beats++;
         last = seen;
       }
       await client.submit(keep).result();
