@@ -7,7 +7,12 @@ Deno.test("DEPENDENCIES lists every specifier that roles and clients import, and
   const names = new Set<string>();
   for (const path of (await publishedFiles(manifest)).filter((path) => path.endsWith(".ts"))) {
     const text = await Deno.readTextFile(new URL(path, root));
-    for (const [, name = ""] of text.matchAll(/^(?:import .*|\}) from "(?!\.|node:)(.*)";/gm)) {
+    // Imports of types are not resolved at run time.
+    for (
+      const [, name = ""] of text.matchAll(
+        /^(?:import|export) (?!type )[\w\s{},*]* from "(?!\.|node:)(.*)";/gm,
+      )
+    ) {
       names.add(name).add(manifest.imports[name] ?? name);
     }
   }
