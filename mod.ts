@@ -83,7 +83,7 @@ export {
 } from "./client/futures/cluster_errors.ts";
 export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
-export { type WaitOptions } from "./internal/options/wait_options.ts";
+export { type WaitOptions } from "./runtime/options/wait_options.ts";
 export type { CloseOptions } from "./client/session/closer.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_class_registry.ts";

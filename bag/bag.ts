@@ -6,7 +6,7 @@
 import { type AnyFunction, fixedValue } from "../client/functions/function_source.ts";
 import { withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
 import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type {

@@ -7,7 +7,7 @@ import type { Delayed } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
 import { withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
-import type { Validators } from "../internal/options/options.ts";
+import type { Validators } from "../runtime/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Source } from "./formats/common/format.ts";

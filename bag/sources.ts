@@ -3,7 +3,7 @@
 import { Client, type Submitter } from "../client/client.ts";
 import { SessionSubmitter, withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { checkArgument, checkOptions, listFrom, type Validators } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, listFrom, type Validators } from "../runtime/options/options.ts";
 import type { Validator } from "../internal/options/validators.ts";
 import { type Bag, newBag, PARTITIONS } from "./bag.ts";
 import type {

@@ -1,7 +1,7 @@
 /** The command line of the scheduler. */
 
 import { parseAddress } from "../comm/core/address.ts";
-import { checkOptions } from "../internal/options/options.ts";
+import { checkOptions } from "../runtime/options/options.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { SchedulerServer } from "../scheduler/scheduler_server.ts";

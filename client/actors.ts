@@ -7,7 +7,7 @@ import { CommClosed, isConnectionFailure } from "../comm/core/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { Fifo } from "../internal/collections/fifo.ts";
-import type { WaitOptions } from "../internal/options/wait_options.ts";
+import type { WaitOptions } from "../runtime/options/wait_options.ts";
 import {
   type ActorCaller,
   ActorLostError,

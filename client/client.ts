@@ -15,7 +15,7 @@ import { showAs } from "../internal/inspect.ts";
 import { FUNCTION, listOf, type Validator, whole } from "../internal/options/validators.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
-import { checkArgument, checkOptions } from "../internal/options/options.ts";
+import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, TaskExplanation } from "../protocol/messages/types/cluster_info.ts";
@@ -27,7 +27,7 @@ import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type { Security } from "../security/security.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import {
   CANCEL_OPTIONS,
   type CancelOptions,
@@ -325,7 +325,8 @@ export class Client implements AsyncDisposable {
    * @throws {TypeError} If an option is unknown or has a wrong value; the message names it.
    */
   with(options: TaskOptions = {}): Submitter {
-    return new SessionSubmitter(this.#session, this.#scatterer, options) as unknown as Submitter;
+    const submitter = new SessionSubmitter(this.#session, this.#scatterer, options);
+    return submitter satisfies Record<keyof Submitter, unknown> as unknown as Submitter;
   }
 
   /**

@@ -2,8 +2,8 @@
 
 import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { oneOf, type Validator } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { ANY_PLACES, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";

@@ -6,10 +6,10 @@
 import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
 import { checkVariable } from "../internal/environment_variables.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import { isRecord } from "../protocol/messages/types/field_validators.ts";
 import { NAME } from "../protocol/messages/types/name_validators.ts";
 import { untyped } from "../protocol/messages/types/operation_table.ts";

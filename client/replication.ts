@@ -6,8 +6,8 @@
 import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { whole } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { checkOptions, type Validators } from "../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import type { Key } from "../protocol/messages/types/field_validators.ts";
 import type { CopyReply } from "../protocol/messages/requests/coordination.ts";
 import { PLACES } from "../protocol/messages/types/name_validators.ts";

@@ -3,7 +3,7 @@
 import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { FUNCTION } from "../internal/options/validators.ts";
-import { checkArgument } from "../internal/options/options.ts";
+import { checkArgument } from "../runtime/options/options.ts";
 import { sendActor } from "../protocol/messages/requests/actor_handles.ts";
 import { type Address, isRecord, type Key } from "../protocol/messages/types/field_validators.ts";
 import { programOf } from "../protocol/messages/types/programs.ts";

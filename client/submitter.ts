@@ -2,7 +2,7 @@
 
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, text, type Validator } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions } from "../internal/options/options.ts";
+import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";

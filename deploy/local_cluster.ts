@@ -3,7 +3,7 @@
  * here they share the calling process, and each has its own threads.
  */
 
-import { checkOptions } from "../internal/options/options.ts";
+import { checkOptions } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { Cluster } from "./cluster.ts";
 import { startLocal } from "../launcher/local.ts";

@@ -9,7 +9,7 @@ import type { Clock } from "../internal/async/clock.ts";
 import { orAborted, timeoutMs } from "../internal/async/deadline.ts";
 import { messageOf, outOfRange } from "../internal/errors.ts";
 import { either, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
-import type { Validators } from "../internal/options/options.ts";
+import type { Validators } from "../runtime/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
 import type { ManagedWorker } from "./managed_worker.ts";
 import type { SchedulerRequests } from "./scheduler_requests.ts";

@@ -2,7 +2,7 @@
 
 import { getLogger } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf, wrongArgument } from "../internal/errors.ts";
-import { described } from "../internal/options/options.ts";
+import { described } from "../internal/options/described.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import type { ClusterWorker, StartWorker } from "./spec.ts";
 

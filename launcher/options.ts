@@ -1,12 +1,12 @@
 /** Options of `LocalCluster`: their types, validators and defaults. */
 
 import { wrongArgument } from "../internal/errors.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config.ts";
 import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { BOOLEAN, either, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
-import type { Validators } from "../internal/options/options.ts";
+import type { Validators } from "../runtime/options/options.ts";
 import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { asksForTls, type Security } from "../security/security.ts";
 import {

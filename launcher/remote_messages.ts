@@ -5,7 +5,7 @@
 import { withConfigured } from "../comm/core/options_from_config.ts";
 import { Config, type ConfigLayer } from "../runtime/config/config.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
-import type { Validators } from "../internal/options/options.ts";
+import type { Validators } from "../runtime/options/options.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { portable } from "../security/inline_files.ts";

@@ -3,7 +3,7 @@
 import { isLoopback } from "../comm/core/host_resolution.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
-import type { Validators } from "../internal/options/options.ts";
+import type { Validators } from "../runtime/options/options.ts";
 import { shellWord } from "../internal/shell_word.ts";
 import { spawnCommand } from "../runtime/processes/deno_command.ts";
 

@@ -3,7 +3,7 @@
 import { configOf } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkOptions, type Validators } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";

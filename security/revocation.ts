@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { getLogger } from "../runtime/config/logging.ts";
 import { toBase64 } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
-import { described } from "../internal/options/options.ts";
+import { described } from "../internal/options/described.ts";
 import { hexOf } from "./x509/certificate.ts";
 import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";

@@ -10,7 +10,7 @@ import {
   type Validator,
   whole,
 } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkOptions, type Validators } from "../runtime/options/options.ts";
 import { Random } from "../internal/random.ts";
 
 /**

@@ -5,7 +5,7 @@
 
 import { DistributedError, keepErrorClasses } from "../internal/errors.ts";
 import { FUNCTION, whole } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 import { TEST_CLUSTER_OPTIONS, TestCluster, type TestClusterOptions } from "./test_cluster.ts";
 

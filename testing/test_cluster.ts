@@ -10,7 +10,7 @@ import { timeoutMs } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import { either, FUNCTION, listOf, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { parseBytes } from "../internal/units.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";

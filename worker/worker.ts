@@ -9,13 +9,8 @@ import { applyErrorLength } from "../comm/core/settings.ts";
 import { announceConfig, configOf } from "../runtime/config/load.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/options/validators.ts";
-import {
-  checkArgument,
-  checkOptions,
-  described,
-  listFrom,
-  type Validators,
-} from "../internal/options/options.ts";
+import { described } from "../internal/options/described.ts";
+import { checkArgument, checkOptions, listFrom, type Validators } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";

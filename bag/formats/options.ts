@@ -2,7 +2,7 @@
 
 import { isAbsolute } from "node:path";
 import { wrongArgument } from "../../internal/errors.ts";
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import {
   BOOLEAN,
   either,

@@ -2,7 +2,7 @@
 
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { described } from "../../internal/options/options.ts";
+import { described } from "../../internal/options/described.ts";
 import { checkNeutral, WatchedFold } from "./neutrality.ts";
 import type { Aggregate, Batches, Fold } from "./pass.ts";
 import { BATCH_ROWS, fromBytes, toBytes } from "./pieces.ts";

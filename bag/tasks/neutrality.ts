@@ -11,7 +11,7 @@
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { described } from "../../internal/options/options.ts";
+import { described } from "../../internal/options/described.ts";
 import type { Fold, UserFunction } from "./pass.ts";
 import { fromBytes, toBytes } from "./pieces.ts";
 

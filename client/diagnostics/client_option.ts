@@ -1,7 +1,7 @@
 /** The `client` option of the diagnostic functions, which are not methods of a client. */
 
 import type { Validator } from "../../internal/options/validators.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { Client } from "../client.ts";
 
 /** Options of the diagnostic functions, such as {@linkcode performanceReport}. */

@@ -5,7 +5,7 @@
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { BOOLEAN, oneOf, text, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { MEMORY_MEASURES, type MemoryMeasure } from "../../protocol/messages/requests/diagnostics.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";

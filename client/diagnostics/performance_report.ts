@@ -6,7 +6,7 @@
 import { dirname } from "node:path";
 import { outOfRange } from "../../internal/errors.ts";
 import { PATH, type Validator } from "../../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";

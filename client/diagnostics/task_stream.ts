@@ -3,8 +3,8 @@
  * `distributed/diagnostics/task_stream.py`).
  */
 
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";
 import { type TaskRun, taskRuns } from "../cluster_queries.ts";

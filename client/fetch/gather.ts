@@ -3,8 +3,8 @@
 import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, oneOf } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import {
   type Future,

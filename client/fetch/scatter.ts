@@ -10,7 +10,7 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { PLACES } from "../../protocol/messages/types/name_validators.ts";
 import type {
@@ -36,7 +36,7 @@ import { RpcError } from "../../comm/rpc/errors.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/serialize.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";

@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { FUNCTION, text } from "../../internal/options/validators.ts";
 import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";

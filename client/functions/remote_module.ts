@@ -2,7 +2,7 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { refuse } from "./function_refusals.ts";
 import { moduleBody } from "./module_body.ts";
 import { adviceFor, exactPackage } from "./modules/package_versions.ts";

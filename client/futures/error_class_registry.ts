@@ -1,7 +1,7 @@
 /** The registry of user-defined error classes, for rebuilding task errors on the client. */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { checkArgument } from "../../internal/options/options.ts";
+import { checkArgument } from "../../runtime/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import { withSourceLines } from "../functions/program/call_sites.ts";

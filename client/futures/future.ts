@@ -7,15 +7,10 @@ import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { showAs } from "../../internal/inspect.ts";
-import {
-  checkArgument,
-  checkOptions,
-  described,
-  listFrom,
-  type Validators,
-} from "../../internal/options/options.ts";
+import { described } from "../../internal/options/described.ts";
+import { checkArgument, checkOptions, listFrom, type Validators } from "../../runtime/options/options.ts";
 import { StringSet } from "../../internal/collections/string_map.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { REASON } from "../../protocol/messages/types/name_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";

@@ -5,8 +5,8 @@ import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { oneOf } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import {
   type Future,
   futuresOf,

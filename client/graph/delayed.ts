@@ -6,8 +6,8 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
 import { argumentsFor, functionBody } from "../functions/function_source.ts";

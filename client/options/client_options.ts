@@ -3,10 +3,10 @@
 import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
 import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { OF_LOCAL_CLUSTERS } from "./option_homes.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { OF_LOCAL_CLUSTERS } from "../../runtime/options/option_homes.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import type { LocalClusterOptions } from "../../launcher/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { NAME, PLACE } from "../../protocol/messages/types/name_validators.ts";
 import type { Security } from "../../security/security.ts";
 

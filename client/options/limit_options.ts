@@ -1,7 +1,7 @@
 /** Checks the options `rate`, `concurrency` and `limitName`, and converts them to a graph's annotation. */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import { text, whole } from "../../internal/options/validators.ts";
 import {
   isRate,

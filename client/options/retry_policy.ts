@@ -3,7 +3,7 @@
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { either, listOf, text, TIMEOUT, type Validator, whole } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import type { ErrorClass } from "../futures/error_class_registry.ts";
 import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../protocol/messages/types/retry_policy.ts";
 

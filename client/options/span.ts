@@ -1,7 +1,7 @@
 /** Spans, which group related tasks under a name (`distributed/spans.py`). */
 
 import { text, type Validator } from "../../internal/options/validators.ts";
-import { checkArgument } from "../../internal/options/options.ts";
+import { checkArgument } from "../../runtime/options/options.ts";
 import { systemIds } from "../../internal/ids.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, FINITE, SIGNAL, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import type { GraphAnnotations } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../protocol/messages/types/name_validators.ts";
 import {

@@ -1,7 +1,7 @@
 /** The options and the idempotence that `close` has on clients and clusters. */
 
 import { DistributedError } from "../../internal/errors.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 
 /** Options of {@linkcode Client.close} and {@linkcode Cluster.close}. */

@@ -3,9 +3,9 @@
 import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

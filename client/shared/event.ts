@@ -1,9 +1,9 @@
 /** Events that all clients of a cluster share (`distributed/event.py`). */
 
-import { checkOptions } from "../../internal/options/options.ts";
+import { checkOptions } from "../../runtime/options/options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { askWithTimeout, gaveUp, type SharedHost, SHORT_REPLY_GRACE_MS } from "./requests.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Metadata that clients store on the scheduler (`Client.set_metadata` in distributed/client.py). */
 
-import { checkOptions } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkOptions } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";

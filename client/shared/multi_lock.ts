@@ -2,8 +2,8 @@
 
 import { outOfRange } from "../../internal/errors.ts";
 import { whole } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkOptions, type Validators } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { askWithTimeout, gaveUp, orRelease, type SharedHost, SHORT_REPLY_GRACE_MS } from "./requests.ts";

@@ -7,10 +7,10 @@ import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
-import { checkOptions } from "../../internal/options/options.ts";
+import { checkOptions } from "../../runtime/options/options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { askWithTimeout, orRelease, type SharedHost, withGracePeriod } from "./requests.ts";
 import { holdLease, type Lease } from "./lease.ts";
 

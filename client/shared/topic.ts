@@ -5,8 +5,8 @@
 
 import { DistributedError } from "../../internal/errors.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { checkOptions } from "../../internal/options/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { checkOptions } from "../../runtime/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { TopicEvent } from "../../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";

@@ -6,11 +6,11 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { checkOptions } from "../../internal/options/options.ts";
+import { checkOptions } from "../../runtime/options/options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { type Future, isFuture, isReleased, ownerOf, stateOf } from "../futures/future.ts";
 import {

@@ -7,7 +7,7 @@ import { onAbort } from "../../internal/async/abort.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import { PrefetchWindow } from "../futures/prefetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Condition, IterableReader, type StreamHost } from "./iterable_reader.ts";

@@ -4,8 +4,8 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { OF_TASKS } from "../options/option_homes.ts";
-import { described } from "../../internal/options/options.ts";
+import { OF_TASKS } from "../../runtime/options/option_homes.ts";
+import { described } from "../../internal/options/described.ts";
 
 const FOR_CONSTANTS = "To give all calls the same value, use closure({ value }, (x) => f(x, value))";
 

@@ -1,8 +1,8 @@
 /** Lists and clears caches. Both run as a task, because only the workers may be able to reach the folder. */
 
-import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { STRING } from "../../internal/options/validators.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "../functions/body_hash.ts";
 import { placeholderFor } from "../functions/known_bodies.ts";

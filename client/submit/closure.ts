@@ -1,7 +1,7 @@
 /** Names the outer variables of a function, for programs that can't read them automatically. */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { checkArgument } from "../../internal/options/options.ts";
+import { checkArgument } from "../../runtime/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { closureBody } from "../functions/closure_body.ts";

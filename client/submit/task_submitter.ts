@@ -1,7 +1,7 @@
 /** Submits tasks: functions and arguments in, Futures out. */
 
 import { FUNCTION } from "../../internal/options/validators.ts";
-import { checkArgument, checkOptions } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions } from "../../runtime/options/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";

@@ -5,7 +5,7 @@
  */
 
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
-import { described } from "../../internal/options/options.ts";
+import { described } from "../../internal/options/described.ts";
 import { isSameMinorRelease, VERSION } from "../../internal/versions.ts";
 import { isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";

@@ -3,7 +3,7 @@
 import { parseAddress } from "../core/address.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, PATH, text } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 
 /** HTTP services of a scheduler or worker. All are off by default. */
 export interface HttpOptions {

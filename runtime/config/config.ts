@@ -1,7 +1,8 @@
 /** The `Config` class: layered settings under Dask's names, with typed getters. */
 
 import { instanceOf, PATH, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
-import { checkArgument, described } from "../../internal/options/options.ts";
+import { described } from "../../internal/options/described.ts";
+import { checkArgument } from "../options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { withNestedKeys } from "./dotted_keys.ts";

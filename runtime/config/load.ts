@@ -7,7 +7,7 @@ import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigOption, type UnreadPlace } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../options/options.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { getLogger, logOnce } from "./logging.ts";
 import { withNewNames } from "./deprecated_names.ts";

@@ -27,7 +27,7 @@ import {
   whole,
 } from "../../internal/options/validators.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import { MEMORY_MEASURES } from "../../protocol/messages/requests/diagnostics.ts";
 import { PLACE } from "../../protocol/messages/types/name_validators.ts";

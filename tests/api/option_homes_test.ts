@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { CLIENT_OPTIONS } from "../../client/options/client_options.ts";
-import { OF_CLIENTS, OF_LOCAL_CLUSTERS, OF_TASKS } from "../../client/options/option_homes.ts";
+import { OF_CLIENTS, OF_LOCAL_CLUSTERS, OF_TASKS } from "../../runtime/options/option_homes.ts";
 import { LOCAL_CLUSTER_OPTIONS } from "../../launcher/options.ts";
 import { Client, LocalCluster } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";

@@ -10,7 +10,7 @@ import { DistributedError, wrongArgument } from "../../internal/errors.ts";
 import { mayLoadPackage, needsPackageFiles, PACKAGE } from "../../runtime/modules/package_files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { oneOf, whole } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import {
   PERMISSIONS,
   type Permissions,

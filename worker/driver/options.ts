@@ -22,7 +22,7 @@ import {
   type Validator,
   whole,
 } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import { NTHREADS_MAX } from "../../protocol/messages/requests/membership.ts";
 import { isResources, NAME, PLACE, RESOURCES } from "../../protocol/messages/types/name_validators.ts";
 import { parseBytes } from "../../internal/units.ts";

@@ -12,7 +12,7 @@ import {
   TIMEOUT,
   type Validator,
 } from "../../internal/options/validators.ts";
-import type { Validators } from "../../internal/options/options.ts";
+import type { Validators } from "../../runtime/options/options.ts";
 import type { NannyPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../../runtime/plugins/preload.ts";
 import type { KnownNeed } from "../../runtime/processes/permission_flags.ts";

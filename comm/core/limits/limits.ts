@@ -7,7 +7,7 @@ import { Config } from "../../../runtime/config/config.ts";
 import { ConfigError } from "../../../runtime/config/errors.ts";
 import { timeoutMs } from "../../../internal/async/deadline.ts";
 import { TIMEOUT } from "../../../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../../runtime/options/options.ts";
 import { TIMER_MAX_MS } from "../../../internal/async/clock.ts";
 
 /** Limits on incoming connections. The defaults suit large clusters, yet keep a process from overloading. */

@@ -6,7 +6,7 @@
  */
 
 import { DistributedError } from "../../../internal/errors.ts";
-import { described } from "../../../internal/options/options.ts";
+import { described } from "../../../internal/options/described.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import { parseTimedelta } from "../../../internal/units.ts";
 import { canonicalForm } from "../../msgpack/canonical_keys.ts";

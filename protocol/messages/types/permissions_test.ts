@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { checkArgument } from "../../../internal/options/options.ts";
+import { checkArgument } from "../../../runtime/options/options.ts";
 import {
   areSame,
   excessOf,

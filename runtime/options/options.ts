@@ -3,24 +3,16 @@
  * throw, and is never ignored.
  */
 
-import { outOfRange, wrongArgument } from "../errors.ts";
-import { classNameOf } from "../short_names.ts";
-import type { Validator } from "./validators.ts";
-import { nearest } from "./nearest_name.ts";
+import { outOfRange, wrongArgument } from "../../internal/errors.ts";
+import { described, isPlain } from "../../internal/options/described.ts";
+import { homeOf } from "./option_homes.ts";
+import type { Validator } from "../../internal/options/validators.ts";
+import { nearest } from "../../internal/options/nearest_name.ts";
 
 /** A validator for each option of `T`. The compiler requires one per option, also for union types. */
 export type Validators<T> = { readonly [Name in NamesOf<T>]: Validator };
 
 type NamesOf<T> = T extends unknown ? keyof T & string : never;
-
-let homeOf: (name: string) => string | undefined = () => undefined;
-
-/**
- * Adds the sentence that `hint` returns, such as the call that has the option, to errors of unknown options.
- */
-export function setOptionHint(hint: typeof homeOf): void {
-  homeOf = hint;
-}
 
 /**
  * Validates an options object from user code. Options that are `undefined` count as not given.
@@ -67,37 +59,6 @@ export function listFrom<T>(what: string, wanted: string, value: Iterable<T>): T
 function isIterable(value: unknown): value is Iterable<unknown> {
   return typeof value === "object" && value !== null &&
     typeof (value as Partial<Iterable<unknown>>)[Symbol.iterator] === "function";
-}
-
-/** Describes an invalid value for an error message: short values literally, others by type and size. */
-export function described(value: unknown): string {
-  switch (typeof value) {
-    case "string":
-      if (!value.isWellFormed()) return "a string with a lone surrogate";
-      return value.length > SHOWN_MAX ? `a string of ${value.length} characters` : JSON.stringify(value);
-    case "object":
-      if (value === null) return "null";
-      if (Array.isArray(value)) return `a list of ${value.length}`;
-      if (value instanceof Promise) return "a promise, which has to be awaited first";
-      return isPlain(value) ? "a plain object" : `an instance of ${classNameOf(value)}`;
-    case "function":
-      return "a function";
-    case "symbol":
-      return "a symbol";
-    case "bigint":
-      return `${value}n`;
-    default:
-      return Object.is(value, -0) ? "-0" : String(value);
-  }
-}
-
-/** Maximum length of a string that an error message quotes. */
-const SHOWN_MAX = 80;
-
-function isPlain(value: unknown): value is object {
-  if (typeof value !== "object" || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 function notOptions(what: string, options: unknown, known: readonly string[]): TypeError {

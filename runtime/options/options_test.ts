@@ -1,6 +1,17 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { BOOLEAN, either, FINITE, listOf, oneOf, SIGNAL, text, TIMEOUT, whole } from "./validators.ts";
-import { checkArgument, checkOptions, described, listFrom, type Validators } from "./options.ts";
+import {
+  BOOLEAN,
+  either,
+  FINITE,
+  listOf,
+  oneOf,
+  SIGNAL,
+  text,
+  TIMEOUT,
+  whole,
+} from "../../internal/options/validators.ts";
+import { described } from "../../internal/options/described.ts";
+import { checkArgument, checkOptions, listFrom, type Validators } from "./options.ts";
 
 interface Options {
   readonly timeout?: number | string;

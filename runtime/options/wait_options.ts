@@ -1,6 +1,6 @@
 /** The `signal` and `timeout` options of all public methods that wait. */
 
-import { SIGNAL, TIMEOUT } from "./validators.ts";
+import { SIGNAL, TIMEOUT } from "../../internal/options/validators.ts";
 import type { Validators } from "./options.ts";
 
 /** Options of all methods that wait. */

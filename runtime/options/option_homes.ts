@@ -1,7 +1,5 @@
 /** Where the options belong that programs often give to another call, for error messages. */
 
-import { setOptionHint } from "../../internal/options/options.ts";
-
 /** Options of tasks, apart from `timeout` and `signal`, which most calls have. */
 export const OF_TASKS: readonly string[] = (
   "key pure cache workers allowOtherWorkers priority retries resources permissions annotations rate " +
@@ -24,7 +22,8 @@ const HOMES: readonly (readonly [names: readonly string[], call: (name: string) 
   [["failFast"], (name) => `client.gather(futures, { ${name} }) or progress(futures, { ${name} })`],
 ];
 
-setOptionHint((name) => {
+/** Returns a sentence that names the calls with this option; undefined if it is none of the above. */
+export function homeOf(name: string): string | undefined {
   const calls = HOMES.filter(([names]) => names.includes(name)).map(([, call]) => call(name));
   return calls.length === 0 ? undefined : `"${name}" belongs in ${calls.join(", or in ")}`;
-});
+}
