@@ -167,7 +167,7 @@ export type {
   WaitingFacts,
   WorkerIdentity,
   WorkerMetrics,
-} from "./protocol/messages/types/cluster_info.ts";
+} from "./protocol/messages/monitoring/cluster_info.ts";
 export type { MemoryMeasure } from "./protocol/messages/requests/diagnostics.ts";
 export type { Profile } from "./client/profile.ts";
 export { Nanny, type NannyOptions } from "./worker/nanny/nanny.ts";

@@ -18,7 +18,7 @@ import { DistributedError, TimeoutError, wrongArgument } from "../internal/error
 import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo, TaskExplanation } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, TaskExplanation } from "../protocol/messages/monitoring/cluster_info.ts";
 import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";

@@ -11,7 +11,7 @@ import { BOOLEAN, listOf, STRING, type Validator, whole } from "../internal/opti
 import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
-import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/monitoring/camel_case.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { TaskRecord } from "../protocol/messages/requests/diagnostics.ts";
 import type {
@@ -19,10 +19,10 @@ import type {
   SchedulerIdentity,
   TaskExplanation,
   Versions,
-} from "../protocol/messages/types/cluster_info.ts";
+} from "../protocol/messages/monitoring/cluster_info.ts";
 import { ANY_KEY, ANY_PLACES, PLACE, PLACES } from "../protocol/messages/types/name_validators.ts";
 import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
-import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
+import type { Profile as WireProfile } from "../protocol/messages/monitoring/profile.ts";
 import { type Profile, profileFrom } from "./profile.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { keysFromUserInput, keyText } from "../protocol/msgpack/canonical_keys.ts";

@@ -1,7 +1,7 @@
 /** The public types of `Client.performanceMetrics`, and their conversion from the scheduler's reply. */
 
 import { sum } from "../internal/sum.ts";
-import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance_metrics.ts";
+import type { DurationCounts, PerformanceInfo } from "../protocol/messages/monitoring/performance_metrics.ts";
 
 /** The total time, bytes or count that all workers together spent on one activity. */
 export interface SpentSum {

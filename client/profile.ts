@@ -1,6 +1,6 @@
 /** The public type of `Client.profile`, and its conversion from the wire format. */
 
-import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
+import type { Profile as WireProfile } from "../protocol/messages/monitoring/profile.ts";
 
 /** A node of a profile's call tree. */
 export interface Profile {

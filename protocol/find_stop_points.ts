@@ -9,7 +9,7 @@
  */
 
 import type { AnyNode, Program } from "acorn";
-import { StopPoint, type StopPoints } from "./messages/types/cancellation_points.ts";
+import { StopPoint, type StopPoints } from "./messages/functions/cancellation_points.ts";
 import { resolveModuleVariables } from "../analysis/functions/free_variables.ts";
 import {
   childrenOf,

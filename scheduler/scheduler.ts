@@ -6,12 +6,12 @@ import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/monitoring/camel_case.ts";
 import type {
   ConnectionInfo,
   SchedulerIdentity,
   WorkerIdentity,
-} from "../protocol/messages/types/cluster_info.ts";
+} from "../protocol/messages/monitoring/cluster_info.ts";
 import { ANY_PLACES, REASON, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
 import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";

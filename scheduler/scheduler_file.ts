@@ -5,7 +5,7 @@
 
 import { messageOf } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../protocol/messages/monitoring/cluster_info.ts";
 
 const logger = getLogger("distributed.scheduler");
 

@@ -25,7 +25,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SchedulerIdentity } from "../protocol/messages/monitoring/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { withoutFrames } from "../runtime/modules/stack_filter.ts";
 import type { PluginScheduler } from "../runtime/plugins/plugins.ts";

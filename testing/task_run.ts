@@ -10,7 +10,7 @@ import { taskClientConfig, type TaskClientSettings } from "../runtime/config/tas
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
 import { findTaskServices, registerTaskServices } from "../runtime/task_client_interface.ts";
-import type { CachedTaskInfo, SkipRule } from "../protocol/messages/types/cached_tasks.ts";
+import type { CachedTaskInfo, SkipRule } from "../protocol/messages/functions/cached_tasks.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";

@@ -14,7 +14,7 @@ import type {
   ConnectionInfo,
   SecurityFacts,
   WorkerOwnIdentity,
-} from "../protocol/messages/types/cluster_info.ts";
+} from "../protocol/messages/monitoring/cluster_info.ts";
 import { CONFIRMATION } from "../protocol/messages/types/operation_table.ts";
 import type {
   GetData,

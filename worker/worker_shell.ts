@@ -14,7 +14,7 @@ import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/monitoring/cluster_info.ts";
 import {
   type Run,
   type RunReply,

@@ -82,7 +82,7 @@ const GLOBALS = words("Infinity Math NaN Object undefined")
 
 /**
  * Returns what the tasks of a function can share: nothing, decoded inputs, or also the memory of stored
- * typed arrays. See `Sharing` in `protocol/messages/types/input_access_mode.ts`.
+ * typed arrays. See `Sharing` in `protocol/messages/functions/input_access_mode.ts`.
  *
  * @param outer The outer variables that are sent with the function.
  */

@@ -2,9 +2,9 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
-import { type CamelCased, camelCased } from "../../protocol/messages/types/camel_case.ts";
+import { type CamelCased, camelCased } from "../../protocol/messages/monitoring/camel_case.ts";
 import { type Address, isRecord, MessageError } from "../../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,

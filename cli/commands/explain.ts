@@ -4,7 +4,7 @@ import { isPython } from "../../comm/core/handshake.ts";
 import { DistributedError } from "../../internal/errors.ts";
 import { printable } from "../../internal/escape_for_display.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { TaskExplanation, TaskReason } from "../../protocol/messages/types/cluster_info.ts";
+import type { TaskExplanation, TaskReason } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { call } from "../../comm/rpc/send_recv.ts";

@@ -2,7 +2,7 @@
 
 import { printable } from "../../internal/escape_for_display.ts";
 import { bytesText, durationText } from "../../internal/units.ts";
-import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "../flags/flags.ts";

@@ -2,7 +2,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { printable } from "../../internal/escape_for_display.ts";
-import { workerLabel } from "../../protocol/messages/types/worker_label.ts";
+import { workerLabel } from "../../protocol/messages/monitoring/worker_label.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 

@@ -3,7 +3,7 @@
  * the worker (`worker/executor/guest/cache/cached_tasks.ts`).
  */
 
-import type { CachedBody, GraphRow } from "../../protocol/messages/types/cached_tasks.ts";
+import type { CachedBody, GraphRow } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "../functions/body_hash.ts";

@@ -8,7 +8,7 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
-import { useOfChain } from "../../protocol/messages/types/input_access_mode.ts";
+import { useOfChain } from "../../protocol/messages/functions/input_access_mode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { encodeClone } from "../../protocol/values/clone/encode.ts";

@@ -10,8 +10,8 @@ import { findOuterUses, type OuterUses } from "../../analysis/functions/outer_us
 import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
 import { findSharing } from "../../analysis/functions/sharing_allow_list.ts";
 import { findStrictDifference } from "../../analysis/functions/strict_mode.ts";
-import type { StopPoints } from "../../protocol/messages/types/cancellation_points.ts";
-import type { Sharing } from "../../protocol/messages/types/input_access_mode.ts";
+import type { StopPoints } from "../../protocol/messages/functions/cancellation_points.ts";
+import type { Sharing } from "../../protocol/messages/functions/input_access_mode.ts";
 import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";

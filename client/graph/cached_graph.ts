@@ -3,7 +3,7 @@
  * each task can find out on its worker whether it may be skipped.
  */
 
-import { CACHED_GRAPH } from "../../protocol/messages/types/cached_tasks.ts";
+import { CACHED_GRAPH } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { isFuture, stateOf } from "../futures/future.ts";

@@ -2,13 +2,13 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { encodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
+import { encodeSteps, type FusedStep } from "../../protocol/messages/functions/fused_steps.ts";
 import {
   type InputUse,
   inputUseOf,
   sharesValues,
   useOfChain,
-} from "../../protocol/messages/types/input_access_mode.ts";
+} from "../../protocol/messages/functions/input_access_mode.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedPlaceholder } from "../functions/fused_function.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import { decodeSteps } from "../../protocol/messages/types/fused_steps.ts";
+import { decodeSteps } from "../../protocol/messages/functions/fused_steps.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { isColumns } from "../../protocol/values/columns/format.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

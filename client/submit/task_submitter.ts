@@ -6,7 +6,7 @@ import { DistributedError, messageOf, wrongArgument } from "../../internal/error
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { CachedCall } from "../../protocol/messages/types/cached_tasks.ts";
+import type { CachedCall } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import { NO_PYTHON_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
 import { SerializationError } from "../../protocol/msgpack/serialized.ts";

@@ -5,7 +5,7 @@
 
 import { cpuUsage } from "node:process";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { SecurityFacts } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { Metric, MetricMaker } from "./prometheus_format.ts";
 import { samplesBy } from "./prometheus_format.ts";
 

@@ -1,6 +1,6 @@
 /** Describes a role's open connections for diagnostics: the peer of each, and how it is secured. */
 
-import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { Comm } from "../core/comm.ts";
 
 /**

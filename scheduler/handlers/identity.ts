@@ -5,7 +5,7 @@ import type {
   SchedulerIdentity,
   SecurityFacts,
   WorkerIdentity,
-} from "../../protocol/messages/types/cluster_info.ts";
+} from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { WorkerDescription } from "../state/model/worker_state.ts";
 

@@ -1,7 +1,7 @@
 /** Serves read-only observers of the scheduler: progress bars, cluster managers and state dumps. */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { Feed } from "../../protocol/messages/requests/feed.ts";
 import { type FeedHost, serveFeed } from "./feeds.ts";
 import { identityForPython } from "../python/peer_adapter.ts";

@@ -21,7 +21,7 @@ import type {
   ConnectionInfo,
   SchedulerIdentity,
   WorkerIdentity,
-} from "../../protocol/messages/types/cluster_info.ts";
+} from "../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   HeartbeatWorker,
   HeartbeatWorkerReply,

@@ -4,7 +4,7 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import { keyedFromWire } from "../../protocol/messages/types/keys.ts";
 import { type Named, untyped } from "../../protocol/messages/types/operation_table.ts";
-import { mergeProfiles, NO_PROFILE, type Profile } from "../../protocol/messages/types/profile.ts";
+import { mergeProfiles, NO_PROFILE, type Profile } from "../../protocol/messages/monitoring/profile.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Broadcast, Recipient } from "../driver/broadcast.ts";

@@ -10,7 +10,7 @@ import { healthRoutes } from "../../comm/http/services.ts";
 import { json, type Route, type Routes } from "../../comm/http/listener.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { type DashboardOperation, dashboardOperation } from "./dashboard_operation.ts";
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";

@@ -7,7 +7,7 @@
 import type { Updates } from "../../comm/http/event_stream.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
 /** Minimum milliseconds between two samples. */

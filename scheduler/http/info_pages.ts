@@ -15,7 +15,7 @@ import type {
   SchedulerIdentity,
   TaskExplanation,
   WorkerIdentity,
-} from "../../protocol/messages/types/cluster_info.ts";
+} from "../../protocol/messages/monitoring/cluster_info.ts";
 import { type ClientAccess, includes } from "../../protocol/messages/types/access_grant.ts";
 import { keysFromUserInput, keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";

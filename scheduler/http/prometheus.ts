@@ -6,7 +6,7 @@
 
 import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
 import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";

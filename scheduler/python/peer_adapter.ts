@@ -8,7 +8,7 @@ import { isPython } from "../../comm/core/handshake.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import { PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { RequestError } from "../state/model/extension_requests.ts";

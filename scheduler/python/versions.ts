@@ -3,7 +3,7 @@
  * (`distributed/versions.py`).
  */
 
-import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
+import type { Versions } from "../../protocol/messages/monitoring/cluster_info.ts";
 
 /** The oldest supported release of `distributed`: the first in which graphs are sent as expressions. */
 const OLDEST = { year: 2025, month: 4 };

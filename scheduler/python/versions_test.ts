@@ -1,5 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
+import type { Versions } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { loadVectors } from "../../tests/support/protocol/vectors.ts";
 import { mismatchedVersions, tooOld } from "./versions.ts";
 

@@ -9,7 +9,7 @@ import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { clientStreamParts } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/field_validators.ts";
-import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
+import type { Versions } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   RegisterClient,
   RegisterWorker,

@@ -11,7 +11,7 @@ import { isLoopback, sameHost } from "../../comm/core/host_resolution.ts";
 import { contactHost } from "../../comm/core/network_interfaces.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { workerLabel } from "../../protocol/messages/types/worker_label.ts";
+import { workerLabel } from "../../protocol/messages/monitoring/worker_label.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 
 /** Where a worker runs. */

@@ -5,7 +5,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 
 /** Describes all workers. */

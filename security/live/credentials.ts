@@ -7,7 +7,7 @@
  * writes that another machine makes over NFS.
  */
 
-import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry_warnings.ts";

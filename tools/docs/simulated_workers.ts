@@ -12,7 +12,7 @@ import {
   type Key,
   type RawMessage,
 } from "../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
   type ComputeTask,

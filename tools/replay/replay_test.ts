@@ -16,7 +16,7 @@ import {
 } from "../../tests/support/scheduler/scheduler_simulation.ts";
 import { Client, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { DIGEST_EVERY, RecordingFile, StimulusRecorder } from "../../scheduler/driver/stimulus_recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";

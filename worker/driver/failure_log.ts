@@ -6,7 +6,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { describeAttempt, describeFailure, type FailedRun, oneLine } from "./failure_text.ts";
-import { functionName } from "../../protocol/messages/types/function_name.ts";
+import { functionName } from "../../protocol/messages/functions/function_name.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,8 +1,8 @@
 /** Describes failed tasks for the log, as Dask's workers do (`distributed/worker.py`, "Compute Failed"). */
 
 import { sum } from "../../internal/sum.ts";
-import { fieldsOfBody, functionName } from "../../protocol/messages/types/function_name.ts";
-import { decodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
+import { fieldsOfBody, functionName } from "../../protocol/messages/functions/function_name.ts";
+import { decodeSteps, type FusedStep } from "../../protocol/messages/functions/fused_steps.ts";
 import type { NativeSpec } from "../../protocol/messages/types/run_spec.ts";
 import { deserializeArguments, typenameOf } from "../../protocol/values/serialize.ts";
 import type { ExecutionFailure } from "../executor/executor.ts";

@@ -6,7 +6,7 @@
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
-import type { Digests } from "../../protocol/messages/types/performance_metrics.ts";
+import type { Digests } from "../../protocol/messages/monitoring/performance_metrics.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts";
 

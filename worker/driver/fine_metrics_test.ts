@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts";
-import { digestsOf } from "../../protocol/messages/types/performance_metrics.ts";
+import { digestsOf } from "../../protocol/messages/monitoring/performance_metrics.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 
 function ran(key: string, more: Partial<ExecutionSuccess> = {}): ExecutionSuccess {

@@ -4,7 +4,7 @@
  * another thread's stack, so functions have no child frames.
  */
 
-import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
+import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
 
 /** Seconds that one sample represents (`distributed.worker.profile.interval`). */
 const SAMPLE_SECONDS = 0.01;

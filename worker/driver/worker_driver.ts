@@ -6,7 +6,7 @@
 import { crc32 } from "node:zlib";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { FailureLog } from "./failure_log.ts";
-import { functionName } from "../../protocol/messages/types/function_name.ts";
+import { functionName } from "../../protocol/messages/functions/function_name.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -15,7 +15,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { type StoryEntry, TRANSITION } from "../../runtime/machine/story.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
+import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import {
   type ComputeTask,

@@ -9,10 +9,10 @@
 
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
+import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
-import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
+import type { SkipRule } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";

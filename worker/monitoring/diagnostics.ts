@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
+import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
 import {
   type CallStacks,
   type MonitorInfo,

@@ -4,7 +4,7 @@ import { cpuUsage } from "node:process";
 import type { Executor, ProcessUsage } from "../executor/executor.ts";
 import type { StoredBytes } from "../memory/store.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../protocol/messages/monitoring/cluster_info.ts";
 
 /** Placeholders for metrics that Dask's Python dashboard requires but this worker does not measure. */
 const UNMEASURED = {

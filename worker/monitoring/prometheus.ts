@@ -5,7 +5,7 @@
 
 import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
-import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { SecurityFacts } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
 import type { WorkerDriver } from "../driver/worker_driver.ts";

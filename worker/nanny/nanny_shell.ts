@@ -19,7 +19,7 @@ import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { hasTransientCause } from "../../internal/system_errors.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";

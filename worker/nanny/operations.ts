@@ -4,7 +4,7 @@ import { recentLines } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo } from "../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";

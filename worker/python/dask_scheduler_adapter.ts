@@ -8,7 +8,7 @@ import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { REGISTER_DASK_PLUGIN } from "../../protocol/messages/requests/dask_scheduler_requests.ts";
-import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
+import type { Versions } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { RegisterWorker } from "../../protocol/messages/requests/membership.ts";
 import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";

@@ -6,7 +6,7 @@
 
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
-import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
+import type { SkipRule } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {

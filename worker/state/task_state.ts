@@ -9,7 +9,7 @@ import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordere
 import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
-import type { SkipRule } from "../../protocol/messages/types/cached_tasks.ts";
+import type { SkipRule } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";

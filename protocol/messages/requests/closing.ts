@@ -1,6 +1,6 @@
 /** Requests with which a closing client or cluster finds out what to wait for. Dask has neither. */
 
-import type { TaskReason } from "../types/cluster_info.ts";
+import type { TaskReason } from "../monitoring/cluster_info.ts";
 import {
   checkKeys,
   checkName,

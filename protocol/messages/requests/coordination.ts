@@ -35,11 +35,11 @@ import {
 } from "../types/field_validators.ts";
 import { CLOSING } from "./closing.ts";
 import { DIAGNOSTICS } from "./diagnostics.ts";
-import type { TaskExplanation, TaskReason } from "../types/cluster_info.ts";
+import type { TaskExplanation, TaskReason } from "../monitoring/cluster_info.ts";
 import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
 import { type Numbered, numberOf } from "../types/sequence_numbers.ts";
 import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operation_table.ts";
-import type { PerformanceInfo } from "../types/performance_metrics.ts";
+import type { PerformanceInfo } from "../monitoring/performance_metrics.ts";
 import { forTasks, question, row, timed, waiting } from "../types/operation_table_builders.ts";
 
 /** Parses the field `name`, which may be a string or anything else that is valid as a task key. */

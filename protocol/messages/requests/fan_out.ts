@@ -19,7 +19,7 @@ import { parseListFiles } from "./list_files.ts";
 import { restartSeconds } from "./membership.ts";
 import { type Access, ADMINISTER, converted, nothing, OBSERVE, SUBMIT } from "../types/operation_table.ts";
 import { pluginBytes } from "./plugins.ts";
-import { profiled } from "../types/profile.ts";
+import { profiled } from "../monitoring/profile.ts";
 import type { Runtime } from "../types/run_spec.ts";
 
 function row<const Op extends string, Fields extends object, Reply>(

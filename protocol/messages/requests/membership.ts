@@ -29,9 +29,9 @@ import {
   refuse,
   type WorkerStatus,
 } from "../types/field_validators.ts";
-import type { Versions, WorkerMetrics } from "../types/cluster_info.ts";
-import { metricsOf, numbersOf, stringsOf } from "../types/worker_metrics.ts";
-import { type Digests, digestsOf } from "../types/performance_metrics.ts";
+import type { Versions, WorkerMetrics } from "../monitoring/cluster_info.ts";
+import { metricsOf, numbersOf, stringsOf } from "../monitoring/worker_metrics.ts";
+import { type Digests, digestsOf } from "../monitoring/performance_metrics.ts";
 
 /** Maximum number of threads of a worker. */
 export const NTHREADS_MAX = 65_536;

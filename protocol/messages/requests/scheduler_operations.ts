@@ -23,7 +23,7 @@ import {
 } from "../types/field_validators.ts";
 import { COORDINATION } from "./coordination.ts";
 import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
-import type { SchedulerIdentity, WorkerIdentity } from "../types/cluster_info.ts";
+import type { SchedulerIdentity, WorkerIdentity } from "../monitoring/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
 import {
   isHeartbeatWorkerReply,

@@ -1,7 +1,7 @@
 /** Requests that every server handles: schedulers, workers and nannies. */
 
 import { isRecord, isString, listOf, type RawMessage } from "../types/field_validators.ts";
-import type { ConnectionInfo } from "../types/cluster_info.ts";
+import type { ConnectionInfo } from "../monitoring/cluster_info.ts";
 import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operation_table.ts";
 
 /** Any peer → any server: asks the server to send `data` back. */

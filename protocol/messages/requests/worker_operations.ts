@@ -17,7 +17,7 @@ import {
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
-import type { Versions, WorkerOwnIdentity } from "../types/cluster_info.ts";
+import type { Versions, WorkerOwnIdentity } from "../monitoring/cluster_info.ts";
 import {
   ADMINISTER,
   converted,
@@ -38,7 +38,7 @@ import {
 import { type Listing, parseListFiles } from "./list_files.ts";
 import { keyList } from "../types/keys.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
-import { type Profile, profiled } from "../types/profile.ts";
+import { type Profile, profiled } from "../monitoring/profile.ts";
 import type { ProgramId } from "../types/programs.ts";
 import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";

@@ -45,7 +45,7 @@ import {
   resultParts,
   valueParts,
 } from "../types/message_splitting.ts";
-import type { SkipRule } from "../types/cached_tasks.ts";
+import type { SkipRule } from "../functions/cached_tasks.ts";
 import type { ProgramId } from "../types/programs.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";

@@ -1,14 +1,14 @@
 /** Summarizes the current state of workers and tasks for the dashboard. */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
+import type { WaitingFacts } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   Present,
   ShownPrefix,
   ShownTotals,
   ShownWorker,
   SlowRun,
-} from "../../../protocol/messages/types/dashboard_data.ts";
+} from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";

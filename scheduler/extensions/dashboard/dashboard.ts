@@ -3,7 +3,7 @@
  * without a dashboard never takes one, and pays one comparison per task.
  */
 
-import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";

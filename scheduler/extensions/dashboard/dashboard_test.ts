@@ -7,7 +7,7 @@ import type {
   TaskGraph,
   TaskList,
   TaskPage,
-} from "../../../protocol/messages/types/dashboard_data.ts";
+} from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";

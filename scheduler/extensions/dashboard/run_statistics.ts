@@ -4,7 +4,7 @@
  */
 
 import { Throughput } from "../../../internal/throughput.ts";
-import type { TimeLeft } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { TimeLeft } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";

@@ -2,7 +2,7 @@
  * Builds the dashboard's dependency graph: of tasks, or of task groups if there are too many tasks to draw.
  */
 
-import type { TaskGraph } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { TaskGraph } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { TaskExplanation } from "../../../protocol/messages/types/cluster_info.ts";
-import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { TaskExplanation } from "../../../protocol/messages/monitoring/cluster_info.ts";
+import type { RelatedTasks, TaskPage } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";

@@ -6,7 +6,7 @@
  */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { OpenRun, ShownRuns } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { OpenRun, ShownRuns } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import type { StartedTask } from "./running_tasks.ts";

@@ -9,7 +9,7 @@ import type {
   Digests,
   DurationCounts,
   PerformanceInfo,
-} from "../../../protocol/messages/types/performance_metrics.ts";
+} from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

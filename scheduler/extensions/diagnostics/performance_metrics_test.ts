@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Digests, PerformanceInfo } from "../../../protocol/messages/types/performance_metrics.ts";
+import type { Digests, PerformanceInfo } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
 import { A, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 

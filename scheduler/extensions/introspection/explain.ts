@@ -5,7 +5,7 @@
 
 import { durationText } from "../../../internal/units.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { TaskExplanation, TaskReason } from "../../../protocol/messages/types/cluster_info.ts";
+import type { TaskExplanation, TaskReason } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { isWorkerFull } from "../../state/placement/worker_load.ts";

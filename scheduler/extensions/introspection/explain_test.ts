@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { TaskExplanation } from "../../../protocol/messages/types/cluster_info.ts";
+import type { TaskExplanation } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";

@@ -8,7 +8,7 @@ import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import { similarKeys } from "../../../protocol/messages/types/similar_keys.ts";
+import { similarKeys } from "../../../protocol/messages/monitoring/similar_keys.ts";
 import { Entries } from "../../../protocol/framing/incremental_encoding.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";

@@ -173,7 +173,7 @@ export const GRAPH_JS: string = `/** The graph view: draws tasks as nodes, each 
 
 import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskGraph} TaskGraph */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskGraph} TaskGraph */
 
 const canvas = /** @type {HTMLCanvasElement} */ (select("#graph canvas"));
 const note = select("#graph .note");
@@ -361,8 +361,8 @@ import {
   workerLabel,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;
@@ -1298,7 +1298,7 @@ import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } 
 import { setOpenRuns } from "./task_stream.js";
 import { clockTime, select, setText } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
 const FETCHED_VIEWS =
@@ -1468,12 +1468,12 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskList} TaskList */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskPage} TaskPage */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").RelatedTasks} RelatedTasks */
-/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").ConnectionInfo} ConnectionInfo */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskPage} TaskPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").RelatedTasks} RelatedTasks */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").ConnectionInfo} ConnectionInfo */
 /** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 
@@ -1926,8 +1926,8 @@ import {
   workerLabel,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /**
  * One run, or \`count\` short ones. Times are in seconds; a task ran during \`busy\` of them.

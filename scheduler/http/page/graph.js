@@ -2,7 +2,7 @@
 
 import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskGraph} TaskGraph */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskGraph} TaskGraph */
 
 const canvas = /** @type {HTMLCanvasElement} */ (select("#graph canvas"));
 const note = select("#graph .note");

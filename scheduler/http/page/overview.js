@@ -17,8 +17,8 @@ import {
   workerLabel,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;

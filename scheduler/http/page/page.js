@@ -6,7 +6,7 @@ import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } 
 import { setOpenRuns } from "./task_stream.js";
 import { clockTime, select, setText } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
 const FETCHED_VIEWS =

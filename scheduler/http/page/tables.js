@@ -13,12 +13,12 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskList} TaskList */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskPage} TaskPage */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").RelatedTasks} RelatedTasks */
-/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").ConnectionInfo} ConnectionInfo */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskPage} TaskPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").RelatedTasks} RelatedTasks */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").ConnectionInfo} ConnectionInfo */
 /** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 

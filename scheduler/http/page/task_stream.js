@@ -14,8 +14,8 @@ import {
   workerLabel,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
 /**
  * One run, or `count` short ones. Times are in seconds; a task ran during `busy` of them.

@@ -10,8 +10,8 @@
  * The journal does not store the rules. After a restart, a task that is skipped again is reported again.
  */
 
-import { CACHED_GRAPH, type SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
-import { functionName } from "../../../protocol/messages/types/function_name.ts";
+import { CACHED_GRAPH, type SkipRule } from "../../../protocol/messages/functions/cached_tasks.ts";
+import { functionName } from "../../../protocol/messages/functions/function_name.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { discardResult } from "../transitions/lost_results.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { CACHED_GRAPH } from "../../../protocol/messages/types/cached_tasks.ts";
+import { CACHED_GRAPH } from "../../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
 import { A, ALICE, keys } from "../../../tests/support/scheduler/scheduler_fixture.ts";

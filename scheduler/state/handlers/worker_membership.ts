@@ -7,7 +7,7 @@ import { assert } from "../../../internal/assert.ts";
 import { isAddressOf, looksLikeAddress } from "../../../protocol/messages/types/address.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
-import { NO_DIGESTS } from "../../../protocol/messages/types/performance_metrics.ts";
+import { NO_DIGESTS } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import { MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import { handOverInlined } from "../dispatch/inlined_inputs.ts";
 import { KilledWorker } from "../model/errors.ts";

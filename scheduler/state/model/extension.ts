@@ -12,7 +12,7 @@ import type {
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
-import type { Digests } from "../../../protocol/messages/types/performance_metrics.ts";
+import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";

@@ -5,7 +5,7 @@ import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
-import type { TaskFilter } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { TaskFilter } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 
 /**
  * Starts tracking the progress of some tasks and their dependencies. Only the scheduler's own I/O layer sends
@@ -64,7 +64,7 @@ export interface AskRunTotals {
   readonly op: "run_totals";
 }
 
-/** Asks for the data that the dashboard shows; see `protocol/messages/types/dashboard_data.ts`. */
+/** Asks for the data that the dashboard shows; see `protocol/messages/monitoring/dashboard_data.ts`. */
 export type DashboardRequest =
   | { readonly op: "picture" }
   | { readonly op: "cluster_summary" }

@@ -14,8 +14,8 @@ import type {
   PythonGraph,
 } from "../../../protocol/messages/types/python_graph.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
-import type { Digests } from "../../../protocol/messages/types/performance_metrics.ts";
+import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
+import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientSession } from "./client_state.ts";

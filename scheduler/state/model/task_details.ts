@@ -8,7 +8,7 @@ import {
   EMPTY,
   type Key,
 } from "../../../protocol/messages/types/field_validators.ts";
-import type { SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
+import type { SkipRule } from "../../../protocol/messages/functions/cached_tasks.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Rate, TaskLimit } from "../../../protocol/messages/types/task_limit.ts";

@@ -2,10 +2,10 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import { workerLabel } from "../../../protocol/messages/types/worker_label.ts";
+import { workerLabel } from "../../../protocol/messages/monitoring/worker_label.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";

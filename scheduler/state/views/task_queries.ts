@@ -1,7 +1,7 @@
 /** Answers questions about tasks and their results. */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
+import type { WaitingFacts } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { StoryEntry } from "../../../runtime/machine/story.ts";
 import { holders } from "../dispatch/task_messages.ts";

@@ -1,7 +1,7 @@
 /** Answers questions about workers. */
 
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
-import type { Versions } from "../../../protocol/messages/types/cluster_info.ts";
+import type { Versions } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { mayHaveFreed, willFree } from "../dispatch/worker_accounting.ts";

@@ -26,7 +26,7 @@ export const SECURITY: Faults = {
     tests: [
       ["comm/core/message_limits_test.ts", "messageLimitsFor gives observers small limits"],
       [
-        "protocol/messages/types/worker_metrics_test.ts",
+        "protocol/messages/monitoring/worker_metrics_test.ts",
         "Registrations limit the size of a peer's description",
       ],
       [
@@ -110,7 +110,7 @@ export const SECURITY: Faults = {
   S8: {
     what: "One worker's metrics, nested 509 deep, kept all clients from asking for the workers.",
     tests: [
-      ["protocol/messages/types/worker_metrics_test.ts", "metricsOf drops nested values"],
+      ["protocol/messages/monitoring/worker_metrics_test.ts", "metricsOf drops nested values"],
       [
         "tests/security/hostile_messages_test.ts",
         "Deeply nested metrics from one worker do not break schedulerInfo for clients",

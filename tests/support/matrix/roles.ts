@@ -13,7 +13,7 @@ import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/schedu
 import { messageOf } from "../../../internal/errors.ts";
 import { call } from "../../../comm/rpc/send_recv.ts";
 import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import type { ConnectionInfo } from "../../../protocol/messages/types/cluster_info.ts";
+import type { ConnectionInfo } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import { Client, type Future, Scheduler, type Security, Worker } from "../../../mod.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../../protocol/values/serialize.ts";

@@ -8,7 +8,7 @@ import { assert } from "../../../internal/assert.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";

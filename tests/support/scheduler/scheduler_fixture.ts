@@ -8,7 +8,7 @@ import type {
   Key,
   WorkerStatus,
 } from "../../../protocol/messages/types/field_validators.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
+import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { StandardOptions } from "../../../scheduler/driver/create_state_machine.ts";
 import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";

@@ -6,7 +6,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { ClientStreamMessage, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import { CACHED_GRAPH } from "../../../protocol/messages/types/cached_tasks.ts";
+import { CACHED_GRAPH } from "../../../protocol/messages/functions/cached_tasks.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import type {
   Address,

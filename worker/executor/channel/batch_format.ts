@@ -8,7 +8,7 @@
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { SkipRule } from "../../../protocol/messages/types/cached_tasks.ts";
+import type { SkipRule } from "../../../protocol/messages/functions/cached_tasks.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";

@@ -3,7 +3,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import type { LineLevel } from "../executor.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";

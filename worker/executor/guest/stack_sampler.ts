@@ -3,7 +3,7 @@
 import { Session } from "node:inspector";
 import { setInterval } from "node:timers";
 import { PACKAGE } from "../../../runtime/modules/package_files.ts";
-import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import type { Sampling } from "../executor.ts";
 
 /** A node of V8's CPU profile. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import { Harness } from "../../../tests/support/worker/executor_harness.ts";
 import { stacksIn } from "./stack_sampler.ts";
 

@@ -5,7 +5,7 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { processLedger } from "../../../runtime/memory/ledger.ts";
-import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import { TaskPacker } from "../channel/task_packer.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
 import { CallServer } from "../channel/actor_calls.ts";

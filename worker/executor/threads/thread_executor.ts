@@ -5,7 +5,7 @@ import {
   NO_PROFILE,
   type Profile,
   type Profiled,
-} from "../../../protocol/messages/types/profile.ts";
+} from "../../../protocol/messages/monitoring/profile.ts";
 import type { ExecutorOptions } from "../executor.ts";
 import { type RunnerHost, SupervisedExecutor } from "../runners/supervised_executor.ts";
 import { heapMibOf, settingsOf } from "../task_settings.ts";

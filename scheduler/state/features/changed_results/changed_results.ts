@@ -11,7 +11,7 @@ import { StringSet } from "../../../../internal/collections/string_map.ts";
 import type { ReadsChecked } from "../../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
-import { functionName } from "../../../../protocol/messages/types/function_name.ts";
+import { functionName } from "../../../../protocol/messages/functions/function_name.ts";
 import { finishRun } from "../../handlers/worker_stimuli.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import { ResultChanged } from "../../model/errors.ts";

@@ -5,7 +5,7 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import { StringMap } from "../../../../internal/collections/string_map.ts";
-import type { WaitingFacts } from "../../../../protocol/messages/types/cluster_info.ts";
+import type { WaitingFacts } from "../../../../protocol/messages/monitoring/cluster_info.ts";
 import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";

@@ -16,7 +16,7 @@ import type {
   CachedCall,
   CachedTaskInfo,
   GraphRow,
-} from "../../../../protocol/messages/types/cached_tasks.ts";
+} from "../../../../protocol/messages/functions/cached_tasks.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
 import { CacheFolder } from "../../../../runtime/cache/cache_folder.ts";
 import { type CurrentTask, currentTask } from "../../current_task.ts";

@@ -10,7 +10,7 @@
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
-import { decodeSteps, type FusedStep } from "../../../../protocol/messages/types/fused_steps.ts";
+import { decodeSteps, type FusedStep } from "../../../../protocol/messages/functions/fused_steps.ts";
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";
 import { SerializationError } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";

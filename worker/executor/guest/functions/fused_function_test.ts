@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { encodeSteps } from "../../../../protocol/messages/types/fused_steps.ts";
+import { encodeSteps } from "../../../../protocol/messages/functions/fused_steps.ts";
 import { encodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { hostFusedRuns } from "./fused_function.ts";
 import type { Job } from "../task/job.ts";

@@ -20,11 +20,14 @@ import {
   inputUseOf,
   UNKNOWN_USE,
   useOfChain,
-} from "../../../../protocol/messages/types/input_access_mode.ts";
+} from "../../../../protocol/messages/functions/input_access_mode.ts";
 import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { type ActorHost, THREAD } from "../actors/actor_host.ts";
-import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
-import type { CachedBody } from "../../../../protocol/messages/types/cached_tasks.ts";
+import {
+  isStopPoints,
+  type StopPoints,
+} from "../../../../protocol/messages/functions/cancellation_points.ts";
+import type { CachedBody } from "../../../../protocol/messages/functions/cached_tasks.ts";
 import type { CachedTasks } from "../cache/cached_tasks.ts";
 import { setHooks } from "../modules/module_versions.ts";
 import { callingProgram, type Program } from "../programs/program.ts";

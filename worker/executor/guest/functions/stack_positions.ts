@@ -4,7 +4,7 @@
  */
 
 import { withoutOwnFrames } from "../../../../runtime/modules/stack_filter.ts";
-import type { StopPoint, StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+import type { StopPoint, StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
 import { type CheckSnippets, withoutChecks } from "../guards/cancellation_checks.ts";
 
 /** The wrapper that precedes the source on line 1. Clients expect columns to include it. */

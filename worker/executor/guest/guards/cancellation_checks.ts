@@ -7,7 +7,7 @@
  * times as long (`cancellation_checks_bench.ts`).
  */
 
-import { StopPoint, type StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+import { StopPoint, type StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
 
 /** The code to insert at each kind of {@linkcode StopPoint}. */
 export type CheckSnippets = Readonly<Record<StopPoint, string>>;

@@ -13,7 +13,7 @@ import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
 import type { Ledger } from "../../../../runtime/memory/ledger.ts";
-import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_access_mode.ts";
+import { type InputUse, sharesValues } from "../../../../protocol/messages/functions/input_access_mode.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
 import type { Builtins } from "../guards/builtins.ts";

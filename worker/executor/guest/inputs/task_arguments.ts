@@ -7,7 +7,7 @@
 import { crc32 } from "node:zlib";
 import { sum } from "../../../../internal/sum.ts";
 import { bytesText } from "../../../../internal/units.ts";
-import type { InputUse } from "../../../../protocol/messages/types/input_access_mode.ts";
+import type { InputUse } from "../../../../protocol/messages/functions/input_access_mode.ts";
 import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
 import { decodeColumns } from "../../../../protocol/values/columns/decode.ts";
 import { isColumns } from "../../../../protocol/values/columns/format.ts";

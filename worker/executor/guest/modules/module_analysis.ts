@@ -5,7 +5,7 @@ import { reassignedIn } from "../../../../analysis/functions/assignment_targets.
 import { resolveModuleVariables } from "../../../../analysis/functions/free_variables.ts";
 import { parseModule } from "../../../../analysis/functions/parse_function.ts";
 import { findModuleStopPoints } from "../../../../protocol/find_stop_points.ts";
-import type { StopPoints } from "../../../../protocol/messages/types/cancellation_points.ts";
+import type { StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
 import { childrenOf } from "../../../../analysis/functions/ast_helpers.ts";
 
 /** The result of {@linkcode analyseModule}. */

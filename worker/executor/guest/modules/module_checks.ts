@@ -7,7 +7,7 @@
  */
 
 import { withShiftedMap } from "../../../../runtime/modules/source_maps.ts";
-import type { StopPoint } from "../../../../protocol/messages/types/cancellation_points.ts";
+import type { StopPoint } from "../../../../protocol/messages/functions/cancellation_points.ts";
 import { type CheckSnippets, noteModuleState, withChecks } from "../guards/cancellation_checks.ts";
 
 let snippets: CheckSnippets | undefined;

@@ -1,6 +1,6 @@
 /** The state of one task inside an executor thread. */
 
-import type { CachedTaskInfo, SkipRule } from "../../../../protocol/messages/types/cached_tasks.ts";
+import type { CachedTaskInfo, SkipRule } from "../../../../protocol/messages/functions/cached_tasks.ts";
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Program } from "../programs/program.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";

@@ -3,7 +3,7 @@
  * measurements with each heartbeat, in Dask's format (`digests_total_since_heartbeat`).
  */
 
-import { isNumber, type RawMessage } from "./field_validators.ts";
+import { isNumber, type RawMessage } from "../types/field_validators.ts";
 
 /**
  * Totals of measured seconds, bytes or counts. Each is identified by its labels (context, task prefix,

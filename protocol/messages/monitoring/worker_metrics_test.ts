@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { isRecord, MessageError, NAME_MAX, type RawMessage } from "./field_validators.ts";
+import { isRecord, MessageError, NAME_MAX, type RawMessage } from "../types/field_validators.ts";
 import { metricsOf, numbersOf, stringsOf } from "./worker_metrics.ts";
 import { SCHEDULER_OPERATIONS } from "../requests/scheduler_operations.ts";
 

@@ -3,8 +3,8 @@
  * explanations of waiting tasks, certificates and connections.
  */
 
-import type { Address, Key, WorkerStatus } from "./field_validators.ts";
-import type { Grant } from "./access_grant.ts";
+import type { Address, Key, WorkerStatus } from "../types/field_validators.ts";
+import type { Grant } from "../types/access_grant.ts";
 
 /** Versions of the host and of packages; the maps can be empty. */
 export interface Versions {
@@ -24,7 +24,7 @@ export interface WorkerMetrics {
   };
   /**
    * Measurements since the last heartbeat, by name or by labels
-   * (`protocol/messages/types/performance_metrics.ts`).
+   * (`protocol/messages/monitoring/performance_metrics.ts`).
    */
   readonly digests_total_since_heartbeat:
     | Readonly<Record<string, number>>

@@ -1,6 +1,6 @@
 /** Profiles: call trees with the number of samples in which each call was seen (`distributed/profile.py`). */
 
-import { isName, isNumber, type RawMessage } from "./field_validators.ts";
+import { isName, isNumber, type RawMessage } from "../types/field_validators.ts";
 
 /** A node of a call tree: a call and its callees. */
 export interface Profile {

@@ -6,7 +6,7 @@
  * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `scheduler/http/page/tables.js`.
  */
 
-import type { Key } from "./field_validators.ts";
+import type { Key } from "../types/field_validators.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
 
 /** A list of rows, stored as one array per field. All arrays have the same length. */

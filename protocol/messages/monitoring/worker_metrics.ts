@@ -3,7 +3,7 @@
  * client, so they are made flat and small, whatever a worker sends.
  */
 
-import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./field_validators.ts";
+import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "../types/field_validators.ts";
 import type { WorkerMetrics } from "./cluster_info.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Reads the name of a serialized function, for logs and errors (`docs/wire.md`, "Function bodies"). */
 
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";
-import { isRecord } from "./field_validators.ts";
+import { isRecord } from "../types/field_validators.ts";
 
 /** Caches function names by body. The profiler looks one up after every task that takes 1 ms or more. */
 const names = new WeakMap<Uint8Array, string>();

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { type CamelCased, camelCased } from "./camel_case.ts";
-import type { Address } from "./field_validators.ts";
+import type { Address } from "../types/field_validators.ts";
 import type { CertificateFacts, SchedulerIdentity } from "./cluster_info.ts";
 
 Deno.test("camelCased renames the fields of an identity, but not the keys of maps", () => {
