@@ -83,9 +83,14 @@ export class RunnerPool {
     }
   }
 
-  /** Tries again to start the runners that could not start, in case the cause has been fixed. */
-  restartIfDue(now: number): void {
-    if (now >= this.#restartAt || this.members.length === 0) this.fill(now);
+  /**
+   * Tries again to start the runners that could not start, in case the cause has been fixed. It waits while
+   * all others are still starting: if failures are slow, one would always be left, and no task would fail.
+   */
+  restartIfDue(now: number): void { // hot: per batch
+    if (now < this.#restartAt && this.members.length > 0) return;
+    const others = this.members.filter((one) => one.sandbox === undefined);
+    if (others.length === 0 || others.some((one) => one.isReady)) this.fill(now);
   }
 
   #start(number: number, sandbox?: Sandbox): Runner {

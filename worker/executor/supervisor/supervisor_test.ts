@@ -259,6 +259,19 @@ scenario("thread", "leaves the tasks to the other threads if one can't start, an
   submit d -> start r6, run r6 d
 `, { nthreads: 2 });
 
+scenario("process", "fails the tasks if no process can start, however long each attempt takes", `
+  r1 exits -> start r3
+  r2 exits -> start r4
+  submit a -> run r4 a
+  r3 exits -> start r5
+  r5 exits -> start r6
+  r6 exits -> start-failed r6
+  wait 1000
+  r4 exits -> start r7, run r7 a
+  r7 exits -> start r8, run r8 a
+  r8 exits -> start-failed r8, a: crash, no runner is left
+`, { nthreads: 2 });
+
 scenario("thread", "tries again to start a thread for the tasks of a retired one that crashes", `
   submit a -> run r1 a
   r1 spent urgently -> start r2
