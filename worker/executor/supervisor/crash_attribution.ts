@@ -79,9 +79,10 @@ export function blame<T extends Suspect>(
 }
 
 /**
- * Sorts tasks for restarting, seceded ones last: a suspect that starts after a seceded task would not run
- * alone.
+ * Sorts tasks for restarting. Suspects come first, before another task can leave code running. Seceded tasks
+ * come last: a suspect that starts after one would not run alone.
  */
-export function secededLast<T extends Suspect>(tasks: readonly T[]): T[] {
-  return tasks.toSorted((left, right) => Number(left.hasSeceded) - Number(right.hasSeceded));
+export function inRestartOrder<T extends Suspect>(tasks: readonly T[]): T[] {
+  const rank = ({ hasSeceded, isAlone }: T) => hasSeceded ? 2 : isAlone ? 0 : 1;
+  return tasks.toSorted((left, right) => rank(left) - rank(right));
 }

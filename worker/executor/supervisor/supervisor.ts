@@ -14,7 +14,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { SlotState } from "../channel/slots.ts";
 import type { ExecutionOutcome, StopReason } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
-import { blame, secededLast } from "./crash_attribution.ts";
+import { blame, inRestartOrder } from "./crash_attribution.ts";
 import type { Exit, Instruction, Observation, Outcomes, RunnerEvent, SupervisorEvent } from "./events.ts";
 import { placeOnProcesses, placeOnThreads, tasksToSteal, weightOf } from "./placement.ts";
 import type { Runner, Task } from "./records.ts";
@@ -427,7 +427,7 @@ export class Supervisor {
   #settle(runner: Runner, guilty: readonly Task[], reason: string): void {
     const failing = new Set(guilty);
     const others: Task[] = [];
-    for (const task of secededLast([...runner.tasks])) {
+    for (const task of inRestartOrder([...runner.tasks])) {
       runner.remove(task, this.#now);
       if (task.stopReason === "timeout") this.#end({ op: "report-timeout", runner, task });
       else if (task.stopReason === undefined && failing.has(task)) {

@@ -138,7 +138,7 @@ scenario("thread", "does not fail the running task if the crash may be older, or
   r2 ready
   r2 finishes a -> a: success
   submit b c -> run r2 b c
-  r2 exits finished=b begun=c culprit=b -> start r3, run r3 b c(alone)
+  r2 exits finished=b begun=c culprit=b -> start r3, run r3 c(alone) b
 `);
 
 scenario("thread", "fails a task that twice crashes its thread just after finishing", `
