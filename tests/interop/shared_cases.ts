@@ -36,7 +36,7 @@ export async function keepsItems(client: Client, address: string): Promise<void>
   await using queue = await client.queue<number | Future<number>>("kept");
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
-  const ask = session.scheduler.ask.bind(session);
+  const ask = session.scheduler.ask.bind(session.scheduler);
   /** Aborts a `get` during its second request. Returns the operations of all. */
   const abortGet = async () => {
     const controller = new AbortController();
@@ -107,7 +107,7 @@ export async function readsReplacedDataset(client: Client, address: string): Pro
   await publish(-1);
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
-  const ask = session.scheduler.ask.bind(session);
+  const ask = session.scheduler.ask.bind(session.scheduler);
   session.scheduler.ask = async (...args) => {
     session.scheduler.ask = ask;
     const reply = await ask(...args);

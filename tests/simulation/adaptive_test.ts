@@ -42,7 +42,7 @@ Deno.test("An adaptive cluster learns to keep its workers between closely spaced
 Deno.test("An adaptive cluster replaces workers that die, and all tasks succeed", async () => {
   for (const seed of SEEDS) {
     await using cluster = await AdaptiveCluster.start(seed, { minimum: 1, maximum: 4 });
-    cluster.submit(60, 1);
+    cluster.submit(120, 1); // enough work to need every replacement
     for (let i = 0; i < 8; i++) {
       await cluster.pass(2);
       cluster.crash();
@@ -51,7 +51,7 @@ Deno.test("An adaptive cluster replaces workers that die, and all tasks succeed"
     await cluster.fetchAll();
     cluster.release();
     await cluster.until(() => cluster.size === 1);
-    assert(cluster.started >= 12 - 1, `seed ${seed}: ${cluster.started} workers were started`);
+    assert(cluster.started >= 4 + 8, `seed ${seed}: ${cluster.started} workers were started`);
   }
 });
 
