@@ -256,8 +256,8 @@ Deno.test("connect with TLS to a plain port says so", async () => {
 
 Deno.test("connect and listen refuse each other's certificates if the CA differs", async () => {
   await using watch = await recordingListener("tls");
-  const stranger = { context: await loadTlsContext(await Security.temporary(), "client") };
-  await assertRejects(() => connect(watch.address, { ...stranger, ...shortTimeouts }), CommAuthError);
+  const foreign = { context: await loadTlsContext(await Security.temporary(), "client") };
+  await assertRejects(() => connect(watch.address, { ...foreign, ...shortTimeouts }), CommAuthError);
   await watch.refused(1);
   await watch.stillServes();
   assertEquals(watch.comms.length, 1);
@@ -269,9 +269,9 @@ Deno.test("connect reports the likely causes when the listener refuses its certi
   await using watch = await recordingListener("tls", { context });
   const { tlsClientCert = "", tlsClientKey = "" } = theirs;
   const { tlsCaFile = "" } = ours;
-  const stranger = { context: await loadTlsContext({ tlsCaFile, tlsClientCert, tlsClientKey }, "client") };
+  const foreign = { context: await loadTlsContext({ tlsCaFile, tlsClientCert, tlsClientKey }, "client") };
   const error = await assertRejects(
-    () => connect(watch.address, { ...stranger, ...shortTimeouts }),
+    () => connect(watch.address, { ...foreign, ...shortTimeouts }),
     CommAuthError,
   );
   assert(/certificate/.test(error.message), error.message);

@@ -76,7 +76,7 @@ Deno.test("firstReader finds a worker that is about to leave only if there is no
   const cluster = new PythonCluster(2);
   cluster.assign("x", 2);
   cluster.assign("y", 1);
-  cluster.finish("y", 100); // the other worker is told to take it, and this one stays until then
+  cluster.finish("y", 100); // this worker stays until the other has fetched the result
   cluster.state.retire({ workers: [worker(1)] }, cluster.now++);
   assertEquals([cluster.reader(0), cluster.reader(0, 2)], [worker(2), worker(1)]);
 });

@@ -8,7 +8,7 @@ import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
-import { strangerDials } from "../support/tls/lax_peers.ts";
+import { foreignClientDials } from "../support/tls/lax_peers.ts";
 
 const DAY_MS = 86_400_000;
 const inDays = (days: number) => ({ validTo: new Date(Date.now() + days * DAY_MS) });
@@ -90,7 +90,7 @@ Deno.test("An expired certificate is refused for new connections, but open conne
   await new Promise((resolve) => setTimeout(resolve, validTo.getTime() - Date.now() + 1100));
 
   const port = Number(new URL(scheduler.address.replace("tls:", "http:")).port);
-  assertEquals(await strangerDials(port, pair, "TLSv1.3"), "");
+  assertEquals(await foreignClientDials(port, pair, "TLSv1.3"), "");
   assertMatch(
     await log.line(/Refused a connection/),
     /its certificate "CN=brief,O=test" has expired on .*Z, and now is .*Z/,

@@ -19,7 +19,7 @@ import {
 } from "../support/pki/pki.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
 import { SocketCount } from "../support/network/sockets.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/tls/lax_peers.ts";
+import { foreignClientDials, ForeignServer, selfSigned, VERSIONS } from "../support/tls/lax_peers.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, validate: true };
 
@@ -202,7 +202,7 @@ Deno.test("A scheduler handles nothing from refused peers: no task runs, each is
 
   // The words are good: whoever may say them has a task run.
   const leaving = new AbortController();
-  const good = strangerDials(port, await pki.pair("users"), "TLSv1.3", {
+  const good = foreignClientDials(port, await pki.pair("users"), "TLSv1.3", {
     words,
     signal: leaving.signal,
   });
@@ -218,7 +218,7 @@ Deno.test("A scheduler handles nothing from refused peers: no task runs, each is
     let nth = 0;
     for (const version of VERSIONS) {
       for (let i = 0; i < 3; i++) {
-        await strangerDials(port, pair, version, { words });
+        await foreignClientDials(port, pair, version, { words });
         const line = await log.line(output, ++nth);
         assertEquals(/ - WARNING - Refused /.test(line), true, line);
       }
@@ -268,12 +268,14 @@ Deno.test("A worker gives no result to a refused peer, and leaves no socket open
   );
   const sockets = new SocketCount(() => scheduler.links().length + worker.links().length);
   const talk = { words, until: /secretsecret|PermissionError/ };
-  assertMatch(await strangerDials(port, await pki.pair("users"), "TLSv1.3", talk), /secretsecret/);
-  assertMatch(await strangerDials(port, await pki.pair("watchers"), "TLSv1.3", talk), /PermissionError/);
+  assertMatch(await foreignClientDials(port, await pki.pair("users"), "TLSv1.3", talk), /secretsecret/);
+  assertMatch(await foreignClientDials(port, await pki.pair("watchers"), "TLSv1.3", talk), /PermissionError/);
   for (const [what, make, , counter] of BAD) {
     if (counter === "operation") continue; // workers give each other results
     const pair = await make(setting);
-    for (const version of VERSIONS) assertEquals(await strangerDials(port, pair, version, talk), "", what);
+    for (const version of VERSIONS) {
+      assertEquals(await foreignClientDials(port, pair, version, talk), "", what);
+    }
     await sockets.assertSame(what);
   }
 });
@@ -306,7 +308,7 @@ Deno.test("Clients and workers refuse a scheduler with a bad certificate, send i
   for (const [what, make] of BAD_SCHEDULERS) {
     for (const maxVersion of VERSIONS) {
       {
-        await using stranger = await Stranger.start({ ...await make(setting), maxVersion });
+        await using stranger = await ForeignServer.start({ ...await make(setting), maxVersion });
         const address = `tls://127.0.0.1:${stranger.port}`;
         for (
           const start of [

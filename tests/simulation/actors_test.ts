@@ -2,7 +2,7 @@
 
 import { assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { ActorLostError, Config } from "../../mod.ts";
-import { PLANTED_ACTOR_BUGS } from "../support/simulation/planted_actor_bugs.ts";
+import { PLANTED_ACTOR_BUGS } from "../support/simulation/planted/planted_actor_bugs.ts";
 import { simulateActors } from "../support/simulation/actors.ts";
 import { SimulationError, TestCluster } from "../../testing.ts";
 

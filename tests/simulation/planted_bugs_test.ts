@@ -1,11 +1,11 @@
 import { assert, assertMatch } from "@std/assert";
 import { runSimulation } from "../support/simulation/simulation.ts";
 import { SimulationFailure } from "../../testing/world/world.ts";
-import { PLANTED_BREAKS } from "../support/simulation/planted_breaks.ts";
-import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted_bugs.ts";
-import { PLANTED_IMPURE_BUGS } from "../support/simulation/planted_impure_bugs.ts";
-import { PLANTED_JOURNAL_BUGS } from "../support/simulation/planted_journal_bugs.ts";
-import { PLANTED_SUPERVISOR_BUGS } from "../support/simulation/planted_supervisor_bugs.ts";
+import { PLANTED_BREAKS } from "../support/simulation/planted/planted_breaks.ts";
+import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted/planted_bugs.ts";
+import { PLANTED_IMPURE_BUGS } from "../support/simulation/planted/planted_impure_bugs.ts";
+import { PLANTED_JOURNAL_BUGS } from "../support/simulation/planted/planted_journal_bugs.ts";
+import { PLANTED_SUPERVISOR_BUGS } from "../support/simulation/planted/planted_supervisor_bugs.ts";
 
 /** The first seed that finds a bug, and what it says. */
 async function find(

@@ -11,7 +11,12 @@ import {
   OddCa,
 } from "../../../tests/support/pki/odd_certificates.ts";
 import { expired, notYetValid, TestCa, type TestPair } from "../../../tests/support/pki/pki.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/tls/lax_peers.ts";
+import {
+  foreignClientDials,
+  ForeignServer,
+  selfSigned,
+  VERSIONS,
+} from "../../../tests/support/tls/lax_peers.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/strict_tls.ts";
 import { rawDial, RawServer } from "../../../tests/support/tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../../tests/support/tls/tls_pair.ts";
@@ -86,7 +91,7 @@ for (const [what, pair, message] of badClients) {
   Deno.test(`nodeTls.listen refuses a client ${what}, says why, and serves the next one`, async () => {
     await using listener = await TestListener.start(security);
     for (const version of VERSIONS) {
-      assertEquals(await strangerDials(listener.port, await pair(), version), "");
+      assertEquals(await foreignClientDials(listener.port, await pair(), version), "");
       const { reason, peer } = await listener.refusals.next();
       assertMatch(reason.message, message);
       assertMatch(peer, /^127\.0\.0\.1:\d+$/);
@@ -131,15 +136,15 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
 for (const [what, pair, message] of badServers) {
   Deno.test(`nodeTls.dial refuses a server ${what}, says why, and sends nothing`, async () => {
     for (const maxVersion of VERSIONS) {
-      await using stranger = await Stranger.start({ ...await pair(), maxVersion });
-      const error = await refusalOf(dialAs(security, stranger.port));
+      await using foreign = await ForeignServer.start({ ...await pair(), maxVersion });
+      const error = await refusalOf(dialAs(security, foreign.port));
       assertMatch(error.message, message);
       assertMatch(
         error.message,
-        new RegExp(`^TLS connection with "127\\.0\\.0\\.1:${stranger.port}" refused`),
+        new RegExp(`^TLS connection with "127\\.0\\.0\\.1:${foreign.port}" refused`),
       );
       assertEquals([error.side, error.final], ["here", true]);
-      assertEquals(stranger.received, []);
+      assertEquals(foreign.received, []);
     }
   });
 }
@@ -172,8 +177,8 @@ Deno.test("nodeTls connects through an intermediate CA that the peer sends", asy
 Deno.test("nodeTls.dial rejects immediately if the peer refuses our certificate, with TLS 1.2", async () => {
   const pair = await ca.issue("scheduler");
   const trustsOthers = { ...pair, ca: [other.pem], requestCert: true, rejectUnauthorized: true };
-  await using stranger = await Stranger.start({ ...trustsOthers, maxVersion: "TLSv1.2" });
-  const error = await refusalOf(dialAs(security, stranger.port));
+  await using foreign = await ForeignServer.start({ ...trustsOthers, maxVersion: "TLSv1.2" });
+  const error = await refusalOf(dialAs(security, foreign.port));
   assertMatch(
     error.message,
     /^TLS connection was refused by .*it closed the connection during the TLS handshake: .* "CN=client,O=test"/,
@@ -184,8 +189,8 @@ Deno.test("nodeTls.dial rejects immediately if the peer refuses our certificate,
 Deno.test("nodeTls.dial's stream ends if the peer refuses our certificate, with TLS 1.3", async () => {
   const pair = await ca.issue("scheduler");
   const trustsOthers = { ...pair, ca: [other.pem], requestCert: true, rejectUnauthorized: true };
-  await using stranger = await Stranger.start(trustsOthers);
-  const stream = await dialAs(security, stranger.port);
+  await using foreign = await ForeignServer.start(trustsOthers);
+  const stream = await dialAs(security, foreign.port);
   // Deno's server just disconnects; OpenSSL's sends an alert (tests/tls/).
   assertEquals(await stream.read(), null);
   await stream.close();
@@ -212,13 +217,13 @@ Deno.test("nodeTls reports a peer that lacks its certificate's key, at both ends
 
 Deno.test("nodeTls.listen does not parse an untrusted certificate of 57 KB, and reports the peer's cost", async () => {
   const keys = await makeKeys();
-  const own = new OddCa(new Uint8Array(), keys, commonName("stranger"));
+  const own = new OddCa(new Uint8Array(), keys, commonName("foreign"));
   const names = Array.from({ length: 19_000 }, () => generalName(0x82, "a"));
   const cert = await own.sign({ extensions: [...leafExtensions(), alternativeNames(...names)] }, keys);
   const pair = { cert: certificatePem(cert), key: await keyPem(keys) };
   await using listener = await TestListener.start(security);
   for (const version of VERSIONS) {
-    await strangerDials(listener.port, pair, version);
+    await foreignClientDials(listener.port, pair, version);
     const { reason, costMs } = await listener.refusals.next();
     assertMatch(
       reason.message,
@@ -238,7 +243,7 @@ Deno.test("nodeTls.listen charges the time that TLS spends on path building for 
   };
   await using listener = await TestListener.start(await (await OddCa.make("maze")).security());
   for (let i = 0; i < 10; i++) { // the first ones take long anyway
-    await strangerDials(listener.port, pair, "TLSv1.3");
+    await foreignClientDials(listener.port, pair, "TLSv1.3");
     const { costMs } = await listener.refusals.next();
     assert(costMs > 3, `${costMs} ms`);
   }
@@ -308,7 +313,7 @@ Deno.test("nodeTls.listen refuses a suite that tlsCiphers does not name", async 
     tlsCiphers: "TLS_AES_128_GCM_SHA256:AES256",
   });
   const pair = await ca.issue("client");
-  await strangerDials(listener.port, pair, "TLSv1.3");
+  await foreignClientDials(listener.port, pair, "TLSv1.3");
   const { reason } = await listener.refusals.next();
   assertMatch(
     reason.message,

@@ -25,7 +25,7 @@ import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/schedu
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeInline } from "../../../protocol/values/serialize.ts";
 import { Member } from "./shared_primitives.ts";
-import { PythonClientEmulation } from "./python_client.ts";
+import { PythonClientEmulation } from "./python/python_client.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";

@@ -10,7 +10,7 @@ import type { WorkerState } from "../../../worker/state/worker_state.ts";
 import { WorkerCredentials } from "../../../worker/driver/worker_credentials.ts";
 import { WorkerShell } from "../../../worker/worker_shell.ts";
 import { startWorkerShell } from "../../../worker/startup.ts";
-import { PythonWorkerEmulation } from "./python_worker.ts";
+import { PythonWorkerEmulation } from "./python/python_worker.ts";
 import type { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
 import type { Setting } from "./setting.ts";

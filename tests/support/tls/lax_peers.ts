@@ -13,8 +13,8 @@ export type Version = "TLSv1.2" | "TLSv1.3";
 /** Both. */
 export const VERSIONS: readonly Version[] = ["TLSv1.2", "TLSv1.3"];
 
-/** What a stranger does once there is a link. */
-export interface StrangerTalk {
+/** What a foreign peer does once it is connected. */
+export interface ForeignClientScript {
   /** Said as soon as TLS lets it. */
   readonly words?: Uint8Array;
   /** Hangs up when it receives that. Default: never. */
@@ -24,11 +24,11 @@ export interface StrangerTalk {
 }
 
 /** Dials `port` as somebody else; resolves when the link has ended, with what came from the other side. */
-export async function strangerDials(
+export async function foreignClientDials(
   port: number,
   pair: Partial<TestPair>,
   version: Version,
-  { words, until, signal }: StrangerTalk = {},
+  { words, until, signal }: ForeignClientScript = {},
 ): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<void>();
   let received = "";
@@ -45,8 +45,8 @@ export async function strangerDials(
   return received;
 }
 
-/** A server that is somebody else's, for one test. */
-export class Stranger implements AsyncDisposable {
+/** A TLS server that does not belong to the cluster, for one test. */
+export class ForeignServer implements AsyncDisposable {
   /** What was said to it. */
   readonly received: string[] = [];
   readonly #sockets = new Set<TLSSocket>();
@@ -63,12 +63,12 @@ export class Stranger implements AsyncDisposable {
   }
 
   /** Listens on a free port of loopback. */
-  static async start(options: Parameters<typeof createServer>[0] & object): Promise<Stranger> {
-    const stranger = new Stranger(options);
+  static async start(options: Parameters<typeof createServer>[0] & object): Promise<ForeignServer> {
+    const foreign = new ForeignServer(options);
     const { promise, resolve } = Promise.withResolvers<void>();
-    stranger.#server.listen(0, "127.0.0.1", () => resolve());
+    foreign.#server.listen(0, "127.0.0.1", () => resolve());
     await promise;
-    return stranger;
+    return foreign;
   }
 
   /** Its port. */

@@ -1,6 +1,6 @@
 /**
  * Warns a client when its job can make no progress, which it could not otherwise tell from a slow job. A task
- * must be stalled at two consecutive checks, and a client is told each reason once while the stall lasts.
+ * must be stalled at two consecutive checks, and a client gets one warning per reason while the stall lasts.
  * `stall_causes.ts` finds the tasks.
  */
 

@@ -1,9 +1,9 @@
 /** Planted bugs in the reconnection of clients; see `planted_bugs.ts`. */
 
-import { ResendBuffer } from "../../../client/state/resend_buffer.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import { ResendBuffer } from "../../../../client/state/resend_buffer.ts";
+import type { ClientReport } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
-import { Parts } from "./setting.ts";
+import { Parts } from "../setting.ts";
 
 /** Clients do not say again what was lost. */
 class Forgetful extends Parts {

@@ -3,12 +3,12 @@
  * directions.
  */
 
-import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
-import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
-import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { loadVectors } from "../protocol/vectors.ts";
-import { check } from "../../../testing/world/world.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
+import { joinBytes, joinFrames } from "../../../../protocol/framing/payload_shards.ts";
+import { decodePickle, PyObject } from "../../../../protocol/pickle/decode.ts";
+import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import { loadVectors } from "../../protocol/vectors.ts";
+import { check } from "../../../../testing/world/world.ts";
 
 /** A message of a stream. */
 export type StreamMessage = { readonly op: string } & Readonly<Record<string, unknown>>;

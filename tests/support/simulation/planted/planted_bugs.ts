@@ -3,48 +3,48 @@
  * expected failure message.
  */
 
-import { ClientState } from "../../../client/state/client_state.ts";
-import type { ClientEffects } from "../../../client/state/effects.ts";
-import type { ClientStimulus } from "../../../client/state/stimulus.ts";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import { ClientState } from "../../../../client/state/client_state.ts";
+import type { ClientEffects } from "../../../../client/state/effects.ts";
+import type { ClientStimulus } from "../../../../client/state/stimulus.ts";
+import type { ClientStreamMessage } from "../../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../../protocol/messages/streams/scheduler_to_client.ts";
 import {
   type Address,
   type FunctionHash,
   isRecord,
   type Key,
-} from "../../../protocol/messages/types/field_validators.ts";
-import { isNative } from "../../../protocol/messages/types/run_spec.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+} from "../../../../protocol/messages/types/field_validators.ts";
+import { isNative } from "../../../../protocol/messages/types/run_spec.ts";
+import type { WorkerCommand } from "../../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type {
   TaskFinished,
   WorkerStreamMessage,
-} from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { Semaphores } from "../../../scheduler/extensions/coordination/semaphores.ts";
-import { GraphQueue } from "../../../scheduler/python/graph_queue.ts";
-import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";
-import type { Extension } from "../../../scheduler/state/model/extension.ts";
+} from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { Semaphores } from "../../../../scheduler/extensions/coordination/semaphores.ts";
+import { GraphQueue } from "../../../../scheduler/python/graph_queue.ts";
+import { addReplica } from "../../../../scheduler/state/dispatch/worker_accounting.ts";
+import type { Extension } from "../../../../scheduler/state/model/extension.ts";
 import {
   machineOf,
   SchedulerState,
   type SchedulerStateOptions,
-} from "../../../scheduler/state/scheduler_state.ts";
-import type { Effects } from "../../../scheduler/state/model/effects.ts";
-import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
-import { PeerRegistry, type WorkerPeer } from "../../../scheduler/driver/peer_registry.ts";
-import { ConnectionPool } from "../../../comm/rpc/pool.ts";
-import { Heartbeats } from "../../../worker/registration/heartbeats.ts";
-import { OutgoingTransfers } from "../../../worker/driver/outgoing_transfers.ts";
-import type { Profile } from "./profile.ts";
-import { Parts } from "./setting.ts";
-import type { Random } from "../../../internal/random.ts";
-import type { Instruction } from "../../../worker/state/instruction.ts";
-import type { Stimulus } from "../../../worker/state/stimulus.ts";
+} from "../../../../scheduler/state/scheduler_state.ts";
+import type { Effects } from "../../../../scheduler/state/model/effects.ts";
+import type { SchedulerStimulus } from "../../../../scheduler/state/model/stimulus.ts";
+import { PeerRegistry, type WorkerPeer } from "../../../../scheduler/driver/peer_registry.ts";
+import { ConnectionPool } from "../../../../comm/rpc/pool.ts";
+import { Heartbeats } from "../../../../worker/registration/heartbeats.ts";
+import { OutgoingTransfers } from "../../../../worker/driver/outgoing_transfers.ts";
+import type { Profile } from "../profile.ts";
+import { Parts } from "../setting.ts";
+import type { Random } from "../../../../internal/random.ts";
+import type { Instruction } from "../../../../worker/state/instruction.ts";
+import type { Stimulus } from "../../../../worker/state/stimulus.ts";
 import {
   type WorkerEffects,
   WorkerState,
   type WorkerStateOptions,
-} from "../../../worker/state/worker_state.ts";
+} from "../../../../worker/state/worker_state.ts";
 
 /** A bug. */
 export interface PlantedBug {

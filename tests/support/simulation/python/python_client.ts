@@ -1,10 +1,10 @@
 /** Emulates a Python client: neither end uses the extensions in `docs/wire.md`. */
 
-import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import { isBatch } from "../../../testing/world/trace_format.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
+import { isBatch } from "../../../../testing/world/trace_format.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
-import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
+import type { VirtualComm } from "../../../../testing/world/virtual_comm.ts";
+import type { PeerEmulation } from "../../../../testing/world/simulated_process.ts";
 
 /** Translates the messages that a Python client sends and receives. */
 export class PythonClientEmulation implements PeerEmulation {

@@ -3,18 +3,18 @@
  * and is asked for its tasks one by one.
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
-import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import type { StateName } from "../../../worker/state/task_state.ts";
+import type { FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
+import { Pickled } from "../../../../protocol/msgpack/serialized.ts";
+import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import type { StateName } from "../../../../worker/state/task_state.ts";
 import { readTask, rowsOfGraphs } from "./python_graphs.ts";
-import { isBatch } from "../../../testing/world/trace_format.ts";
-import type { Setting } from "./setting.ts";
+import { isBatch } from "../../../../testing/world/trace_format.ts";
+import type { Setting } from "../setting.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
-import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import { check } from "../../../testing/world/world.ts";
-import type { PeerEmulation } from "../../../testing/world/simulated_process.ts";
+import type { VirtualComm } from "../../../../testing/world/virtual_comm.ts";
+import { check } from "../../../../testing/world/world.ts";
+import type { PeerEmulation } from "../../../../testing/world/simulated_process.ts";
 
 /** Messages that Python's workers do not have. */
 const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed", "check-data"];

@@ -3,14 +3,14 @@
  * (`scheduler/python/graph_reader/materialise.py`): it turns pickled graphs into rows.
  */
 
-import { isRecord, type Key } from "../../../protocol/messages/types/field_validators.ts";
-import { decodeMsgpack } from "../../../protocol/msgpack/decode.ts";
-import { encodeMsgpack } from "../../../protocol/msgpack/encode.ts";
-import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
-import { decodePickle, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
-import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import type { Catalogue } from "./workload.ts";
-import { check } from "../../../testing/world/world.ts";
+import { isRecord, type Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { decodeMsgpack } from "../../../../protocol/msgpack/decode.ts";
+import { encodeMsgpack } from "../../../../protocol/msgpack/encode.ts";
+import { joinBytes, joinFrames } from "../../../../protocol/framing/payload_shards.ts";
+import { decodePickle, PyObject, PyTuple } from "../../../../protocol/pickle/decode.ts";
+import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import type { Catalogue } from "../workload.ts";
+import { check } from "../../../../testing/world/world.ts";
 
 /** A graph, as the scheduler passes it on. */
 interface CommandTarget {

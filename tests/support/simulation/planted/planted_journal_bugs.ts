@@ -1,15 +1,15 @@
 /** Planted bugs in the scheduler's journal; see `planted_bugs.ts`. */
 
-import { Driver } from "../../../scheduler/driver/driver.ts";
-import { Commits } from "../../../scheduler/state/features/journal/commits.ts";
-import { RepeatedRequests } from "../../../scheduler/state/features/journal/repeated_requests.ts";
-import { Limiter } from "../../../scheduler/state/features/limits/limiter.ts";
-import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { Driver } from "../../../../scheduler/driver/driver.ts";
+import { Commits } from "../../../../scheduler/state/features/journal/commits.ts";
+import { RepeatedRequests } from "../../../../scheduler/state/features/journal/repeated_requests.ts";
+import { Limiter } from "../../../../scheduler/state/features/limits/limiter.ts";
+import type { Fact } from "../../../../scheduler/state/model/journal_facts.ts";
+import type { WorkerCommand } from "../../../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
-import { Parts, replacing } from "./setting.ts";
+import { Parts, replacing } from "../setting.ts";
 
 /** A worker that rejoins takes its result for that of the listed run, if only the key is the same. */
 class RejoinByKey extends Parts {

@@ -1,9 +1,9 @@
 /** Planted bugs in the supervisor of a worker's threads or processes; see `planted_bugs.ts`. */
 
-import type { SupervisorEvent } from "../../../worker/executor/supervisor/events.ts";
-import { Supervisor } from "../../../worker/executor/supervisor/supervisor.ts";
+import type { SupervisorEvent } from "../../../../worker/executor/supervisor/events.ts";
+import { Supervisor } from "../../../../worker/executor/supervisor/supervisor.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
-import { type Parts, replacing } from "./setting.ts";
+import { type Parts, replacing } from "../setting.ts";
 
 /** Returns parts whose supervisors get altered events. */
 function altering(alter: (event: SupervisorEvent) => SupervisorEvent): () => Parts {

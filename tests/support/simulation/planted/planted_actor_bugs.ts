@@ -1,9 +1,9 @@
 /** Planted bugs in actor calls; see `planted_bugs.ts`. */
 
-import { RemoteActor } from "../../../client/actors.ts";
-import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";
-import { ConnectionPool } from "../../../comm/rpc/pool.ts";
-import { Actors } from "../../../worker/actors/actors.ts";
+import { RemoteActor } from "../../../../client/actors.ts";
+import { WORKER_OPERATIONS } from "../../../../protocol/messages/requests/worker_operations.ts";
+import { ConnectionPool } from "../../../../comm/rpc/pool.ts";
+import { Actors } from "../../../../worker/actors/actors.ts";
 
 /** A bug that is there until it is disposed of. */
 export interface PlantedActorBug {
