@@ -1,0 +1,124 @@
+/** Job records, as the scheduler sends them to the dashboard, the terminal and clients. */
+
+import type { Key } from "../types/field_validators.ts";
+
+/** The id of a job: a short hexadecimal text that no other job has, also after a restart. */
+export type JobId = string & { readonly __brand: "JobId" };
+
+/**
+ * The state of a job. It has `failed` if it ended with failed tasks or with an error code, and is `lost` if it
+ * never closed. Only `running` changes.
+ */
+export type JobState = "running" | "finished" | "failed" | "cancelled" | "lost";
+
+/** Numbers of tasks. Each task is in exactly one of the first five, whatever became of its result. */
+export interface TaskCounts {
+  /** Tasks that have not ended, including those that are running. */
+  readonly pending: number;
+  /** Tasks that succeeded. */
+  readonly done: number;
+  /** Tasks that failed themselves, with no retries left. */
+  readonly failed: number;
+  /** Tasks that never ran, because a task that they depend on failed. */
+  readonly skipped: number;
+  /** Tasks that were cancelled or released before they ended. */
+  readonly cancelled: number;
+  /** Runs that failed and were retried. */
+  readonly retried: number;
+}
+
+/** The tasks of one function in one job. */
+export interface FunctionTotals extends TaskCounts {
+  /** Name of the function. An inline function has its file and line. */
+  readonly name: string;
+  /** Number of runs that ended, successful or not. */
+  readonly runs: number;
+  /** Total duration of those runs, in seconds. */
+  readonly seconds: number;
+}
+
+/** One of a job's slowest runs. */
+export interface JobRun {
+  /** Key of the task. */
+  readonly key: Key;
+  /** {@linkcode FunctionTotals.name} of its function. */
+  readonly function: string;
+  /** Name of the worker. */
+  readonly worker: string;
+  /** Duration in seconds. */
+  readonly seconds: number;
+  /** Whether the run failed. */
+  readonly hasFailed: boolean;
+}
+
+/** One of a job's first failed tasks. */
+export interface JobFailure {
+  /** Key of the task. */
+  readonly key: Key;
+  /** {@linkcode FunctionTotals.name} of its function. */
+  readonly function: string;
+  /** Name of the worker; empty if the task failed on none. */
+  readonly worker: string;
+  /** Time of the failure, in seconds since the epoch. */
+  readonly time: number;
+  /** The error's name, message and stack, shortened. Null if the caller may not read errors. */
+  readonly error: string | null;
+}
+
+/** A row of the list of jobs. */
+export interface JobSummary {
+  /** Id of the job. */
+  readonly id: JobId;
+  /** The client's option `name`, or else the name of its script. */
+  readonly name: string;
+  /** Name in the certificate that submitted the job; empty without TLS. */
+  readonly owner: string;
+  /** State of the job. */
+  readonly state: JobState;
+  /** Why the job has its state, if the counts and the exit code do not explain it; else empty. */
+  readonly reason: string;
+  /** Start in seconds since the epoch. */
+  readonly started: number;
+  /** End in seconds since the epoch; null while the job runs. */
+  readonly ended: number | null;
+  /** Name of the worker that runs the program of a detached job; null for other jobs. */
+  readonly worker: string | null;
+  /** Exit code of the program; null if it is not known. */
+  readonly exitCode: number | null;
+  /** The sums over all functions. */
+  readonly tasks: TaskCounts;
+}
+
+/** All that the scheduler keeps of a job, except its output. */
+export interface JobRecord extends JobSummary {
+  /** Counts and times by function, in the order of their first tasks. */
+  readonly functions: readonly FunctionTotals[];
+  /** The slowest runs, slowest first. */
+  readonly slowest: readonly JobRun[];
+  /** The first failed tasks, oldest first. */
+  readonly failures: readonly JobFailure[];
+}
+
+/** A line of a job's console output. */
+export interface JobLine {
+  /** Time in seconds since the epoch. */
+  readonly time: number;
+  /** Key of the task that wrote the line; null if the program of a detached job did. */
+  readonly key: Key | null;
+  /** Where the line would have gone in a terminal. */
+  readonly stream: "stdout" | "stderr";
+  /** The text, without the line break. */
+  readonly text: string;
+}
+
+/** A part of a job's console output. */
+export interface JobOutput {
+  /** The lines, oldest first. */
+  readonly lines: readonly JobLine[];
+  /** Number of lines before them that were asked for, but are no longer kept. */
+  readonly dropped: number;
+  /** The position from which to read on. */
+  readonly next: number;
+  /** Whether the job has ended, and no lines follow. */
+  readonly isLast: boolean;
+}
