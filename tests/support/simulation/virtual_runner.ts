@@ -185,13 +185,13 @@ export class VirtualRunner implements RunnerHandle {
   }
 
   run(tasks: readonly Task[]): void {
-    const jobs = tasks.map((task) => [task, task.slot] as const);
-    const markQueued = () => jobs.forEach(([, slot]) => this.#states[slot] = SlotState.queued);
-    for (const [, slot] of jobs) this.#runs.delete(slot);
+    const entries = tasks.map((task) => [task, task.slot] as const);
+    const markQueued = () => entries.forEach(([, slot]) => this.#states[slot] = SlotState.queued);
+    for (const [, slot] of entries) this.#runs.delete(slot);
     if (this.#isThread) markQueued();
     this.#command(() => {
       if (!this.#isThread) markQueued();
-      for (const job of jobs) this.#queue.push(job);
+      for (const entry of entries) this.#queue.push(entry);
       this.#work();
     });
   }

@@ -11,7 +11,7 @@ import type { TaskSettings } from "../task_settings.ts";
 import { isLargeString, shareString } from "./inputs/large_strings.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
-import type { Job } from "./task/job.ts";
+import type { TaskRun } from "./task/task_run.ts";
 import type { ThreadGovernor } from "./memory/thread_governor.ts";
 
 /** What a thread provides for the results of its tasks. */
@@ -30,16 +30,16 @@ export interface ResultParts {
  */
 // hot: per task
 export function encodeResult(
-  job: Job,
+  run: TaskRun,
   value: unknown,
   parts: ResultParts,
 ): Serialized | SlicedPayload | ParkedResult {
   const { sharesResults = false, governor, settings: { parking } } = parts;
   if (sharesResults && isLargeString(value)) {
-    makeRoomForCopy(job, value.length, governor);
-    return shareString(value, sparesOf(job));
+    makeRoomForCopy(run, value.length, governor);
+    return shareString(value, sparesOf(run));
   }
-  const result = serializeInSlices(value, "result", job.fn?.isForPython !== true);
+  const result = serializeInSlices(value, "result", run.fn?.isForPython !== true);
   if (sharesResults && !governor.mayCopy(result.nbytes)) {
     // Frames in shared memory belong to stored results, and are not copied.
     const own = result.frames.filter((frame) => !(frame instanceof Uint8Array && isShared(frame.buffer)));
@@ -47,13 +47,13 @@ export function encodeResult(
       result.nbytes <= (parking.maxBytes ?? Infinity);
     const parked = mayPark ? ParkedResult.write(parking.directory, result) : undefined;
     if (parked !== undefined) return parked;
-    makeRoomForCopy(job, sum(own, ({ byteLength }) => byteLength), governor);
+    makeRoomForCopy(run, sum(own, ({ byteLength }) => byteLength), governor);
   }
   return sharesResults && result instanceof SlicedPayload ? result.join(sharedMemory) : result;
 }
 
-function makeRoomForCopy(job: Job, nbytes: number, governor: ThreadGovernor): void {
-  governor.makeRoom(job, nbytes, () => ({
+function makeRoomForCopy(run: TaskRun, nbytes: number, governor: ThreadGovernor): void {
+  governor.makeRoom(run, nbytes, () => ({
     text: `its result of ${bytesText(nbytes)} must be copied in memory, as it can't pass through the disk`,
     totalBytes: 2 * nbytes,
   }));

@@ -3,7 +3,7 @@
 import { encodeFailure } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { type SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
-import type { Job } from "./task/job.ts";
+import type { TaskRun } from "./task/task_run.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
@@ -43,9 +43,15 @@ export class OutcomeBatch<Large> {
    * result can't be packed.
    */
   // hot: per task
-  success(job: Job, ended: number, stop: number, typename: string, result: Serialized | SlicedPayload): void {
-    const { slot, start, called, waited } = job;
-    const spares = sparesOf(job);
+  success(
+    run: TaskRun,
+    ended: number,
+    stop: number,
+    typename: string,
+    result: Serialized | SlicedPayload,
+  ): void {
+    const { slot, start, called, waited } = run;
+    const spares = sparesOf(run);
     const own = spares === undefined || result instanceof SlicedPayload
       ? undefined
       : intoSpares(spares, result);

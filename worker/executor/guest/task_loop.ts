@@ -18,7 +18,7 @@ import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
 import { isReschedule, skippedInputsOf } from "../reschedule.ts";
 import { BatchQueue } from "./batch_queue.ts";
 import { ActiveTasks } from "./task/active_tasks.ts";
-import { type Batch, Job } from "./task/job.ts";
+import { type Batch, TaskRun } from "./task/task_run.ts";
 import { encodeResult } from "./encode_result.ts";
 import { ParkedResult } from "./memory/parked_result.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
@@ -65,7 +65,7 @@ const now = performance.now.bind(performance);
 
 /** A task whose function returned at the time `ended`, and whose result is on disk. */
 interface Parked {
-  readonly job: Job;
+  readonly run: TaskRun;
   readonly ended: number;
   readonly typename: string;
   readonly result: ParkedResult;
@@ -114,7 +114,7 @@ export class TaskLoop<Large> {
   /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
   readonly #series: SeriesLimits | undefined;
   readonly #inbox = new BatchQueue();
-  #queue: Job[] = [];
+  #queue: TaskRun[] = [];
   #next = 0;
   /** Whether the awaited task is a crash suspect that must run alone. */
   #isAlone = false;
@@ -124,7 +124,7 @@ export class TaskLoop<Large> {
   /** Whether code that can replace globals has run since `#program` changed. */
   #mayHaveReplaced = false;
   /** The task that ran last. */
-  #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
+  #previous: Pick<TaskRun, "key" | "hash"> | undefined = undefined;
   /** Whether {@linkcode TaskLoop.#run} is running or scheduled. */
   #isScheduled = false;
   /** Milliseconds for which the last task blocked seceded tasks, if at least `LONG_MS`; else 0. */
@@ -154,8 +154,8 @@ export class TaskLoop<Large> {
     this.tasks = new ActiveTasks(parts.slots, parts.settings, this);
     callImportedBy(callLater);
     shareCapturedBy((values) => {
-      const job = this.tasks.caller();
-      return job && parts.inputs.captured(job, inputUseOfFunction(functionOf(job)), values);
+      const run = this.tasks.caller();
+      return run && parts.inputs.captured(run, inputUseOfFunction(functionOf(run)), values);
     });
   }
 
@@ -164,14 +164,14 @@ export class TaskLoop<Large> {
     return (this.tasks.current ?? this.tasks.origin())?.program ?? this.#program;
   }
 
-  /** Lets the next task start while `job` waits for other tasks. */
-  secede(job: Job | undefined): void {
-    if (job === undefined || job.hasSeceded || job.isEnded) return;
+  /** Lets the next task start while `run` waits for other tasks. */
+  secede(run: TaskRun | undefined): void {
+    if (run === undefined || run.hasSeceded || run.isEnded) return;
     if (this.tasks.seceded.size >= SECEDED_MAX) throw tooManyWaiting();
-    job.hasSeceded = true;
-    if (this.tasks.awaited.delete(job)) this.tasks.seceded.add(job);
-    if (job.isAlone) this.#isAlone = false;
-    this.#parts.post({ op: "secede", slot: job.slot });
+    run.hasSeceded = true;
+    if (this.tasks.awaited.delete(run)) this.tasks.seceded.add(run);
+    if (run.isAlone) this.#isAlone = false;
+    this.#parts.post({ op: "secede", slot: run.slot });
     this.tasks.context.exit(() => this.#runSoon()); // the next task must not inherit this task's context
   }
 
@@ -207,7 +207,9 @@ export class TaskLoop<Large> {
       const task = tasks[i] as PackedTask;
       task[7]?.departed?.forEach((id) => programs.delete(id));
       const program = programOf(this.#lastReceived = task[7]?.program ?? this.#lastReceived);
-      this.#queue.push(new Job(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch, program));
+      this.#queue.push(
+        new TaskRun(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch, program),
+      );
     }
   }
 
@@ -240,7 +242,7 @@ export class TaskLoop<Large> {
     else this.#onIdle();
   }
 
-  #noteHeld({ start }: Job): void {
+  #noteHeld({ start }: TaskRun): void {
     const ms = now() - start;
     if (ms >= LONG_MS) this.#heldMs = ms;
   }
@@ -262,30 +264,30 @@ export class TaskLoop<Large> {
     }
     let time = now();
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
-      const job = this.#queue[this.#next] as Job;
-      if (this.#parked.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(job))) break;
-      if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
-      if (job.program !== this.#program && !this.#turnTo(job.program)) break;
+      const run = this.#queue[this.#next] as TaskRun;
+      if (this.#parked.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(run))) break;
+      if (run.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
+      if (run.program !== this.#program && !this.#turnTo(run.program)) break;
       this.#next++;
-      if (this.#series?.admit(job.after, now()) === false) {
-        this.#outcomes.empty(job.slot, OutcomeKind.declined);
+      if (this.#series?.admit(run.after, now()) === false) {
+        this.#outcomes.empty(run.slot, OutcomeKind.declined);
         continue;
       }
       // Report earlier outcomes first. This task may block or crash the thread, and the earlier tasks can't
       // be rerun.
       if (this.#settings.keepsState) this.flush();
       if (this.#hasEnded) this.#collectIfDue(time);
-      if (!this.#claim(job)) {
-        this.#outcomes.empty(job.slot, OutcomeKind.skipped);
+      if (!this.#claim(run)) {
+        this.#outcomes.empty(run.slot, OutcomeKind.skipped);
         continue;
       }
-      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
-      this.#begin(job);
-      if (job.fn?.onlyReads !== true) {
+      if (this.#outcomes.size > 0 && (run.fn === undefined || run.fn.mayOutlast(BATCH_MS))) this.flush();
+      this.#begin(run);
+      if (run.fn?.onlyReads !== true) {
         this.#parts.inputs.noteOtherCode();
         this.#mayHaveReplaced = true;
       }
-      if (this.tasks.seceded.size > 0) this.#noteHeld(job);
+      if (this.tasks.seceded.size > 0) this.#noteHeld(run);
       time = now();
       if (this.#outcomes.age(time) > BATCH_MS) this.flush();
     }
@@ -315,18 +317,18 @@ export class TaskLoop<Large> {
   }
 
   /** Marks a task as started. Returns false if it was withdrawn. */
-  #claim(job: Job): boolean { // hot: per task
-    const { slot } = job;
-    job.start = now();
+  #claim(run: TaskRun): boolean { // hot: per task
+    const { slot } = run;
+    run.start = now();
     // Write the start time first: the main thread treats it as valid as soon as the state is `begun`.
-    this.#slots.begins[slot] = job.start;
+    this.#slots.begins[slot] = run.start;
     const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.begun);
     return before === SlotState.queued;
   }
 
   /** Whether a task may start while the awaited tasks are in progress. */
-  #canOverlap(job: Job): boolean {
-    return this.tasks.awaited.size < this.#settings.tasksPerThread && !job.isAlone && !this.#isAlone;
+  #canOverlap(run: TaskRun): boolean {
+    return this.tasks.awaited.size < this.#settings.tasksPerThread && !run.isAlone && !this.#isAlone;
   }
 
   /** Called when the queue is empty: flushes outcomes, and schedules idle work. */
@@ -356,116 +358,116 @@ export class TaskLoop<Large> {
   }
 
   /** Runs a task. If its function returns a promise, the task continues asynchronously. */
-  #begin(job: Job): void { // hot: per task
-    this.tasks.current = job;
+  #begin(run: TaskRun): void { // hot: per task
+    this.tasks.current = run;
     this.tasks.noteRunner();
     try {
-      const value = this.#callWithClasses(job);
-      if (!isPromiseLike(value)) return this.#succeed(job, value);
+      const value = this.#callWithClasses(run);
+      if (!isPromiseLike(value)) return this.#succeed(run, value);
       this.tasks.current = undefined;
-      void this.#await(job, value);
+      void this.#await(run, value);
     } catch (error) {
-      this.#fail(job, error);
+      this.#fail(run, error);
     }
   }
 
   /** Calls the task's function, once the classes that its arguments may have are loaded. */
-  #callWithClasses(job: Job): unknown { // hot: per task
-    const classes = classesOf(functionOf(job));
-    if (classes === undefined) return this.#call(job);
-    const call = () => job.isEnded ? undefined : this.#call(job);
-    return this.tasks.inContext(job, () => classes.run(call, () => this.#parts.inputs.clear()));
+  #callWithClasses(run: TaskRun): unknown { // hot: per task
+    const classes = classesOf(functionOf(run));
+    if (classes === undefined) return this.#call(run);
+    const call = () => run.isEnded ? undefined : this.#call(run);
+    return this.tasks.inContext(run, () => classes.run(call, () => this.#parts.inputs.clear()));
   }
 
   /**
    * Calls the task's function in an async context that identifies everything the task starts. Only this
    * method refers to the arguments, so they can be freed before the result is serialized.
    */
-  #call(job: Job): unknown { // hot: per task
-    const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
-    const args = decodeArguments(job, this.#parts);
-    job.called = now();
-    const { timeout } = job;
-    if (timeout === Infinity) return this.tasks.inContext(job, () => fn(...args));
+  #call(run: TaskRun): unknown { // hot: per task
+    const fn = this.#spans?.around(run, functionOf(run)) ?? functionOf(run);
+    const args = decodeArguments(run, this.#parts);
+    run.called = now();
+    const { timeout } = run;
+    if (timeout === Infinity) return this.tasks.inContext(run, () => fn(...args));
     const most = timeout + GRACE_SHARE * this.#settings.grace;
-    const onTimeout = () => job.stopError(StopRequest.timeout);
-    return this.tasks.inContext(job, () => callWithin(most, () => fn(...args), onTimeout));
+    const onTimeout = () => run.stopError(StopRequest.timeout);
+    return this.tasks.inContext(run, () => callWithin(most, () => fn(...args), onTimeout));
   }
 
-  async #await(job: Job, promise: PromiseLike<unknown>): Promise<void> {
+  async #await(run: TaskRun, promise: PromiseLike<unknown>): Promise<void> {
     const { onAwait } = this.#parts;
-    (job.hasSeceded ? this.tasks.seceded : this.tasks.awaited).add(job);
+    (run.hasSeceded ? this.tasks.seceded : this.tasks.awaited).add(run);
     this.tasks.noteRunner();
-    this.#isAlone = job.isAlone && !job.hasSeceded;
+    this.#isAlone = run.isAlone && !run.hasSeceded;
     if (this.tasks.asyncCount === 1) onAwait(true);
     const since = now();
     try {
       try {
         const value = await promise;
-        if (job.clientEnd !== undefined) await this.#finishClients(job);
-        if (job.isEnded) return; // `failAwaited` has already failed the task
-        job.waited = now() - since;
-        this.#succeed(job, value);
+        if (run.clientEnd !== undefined) await this.#finishClients(run);
+        if (run.isEnded) return; // `failAwaited` has already failed the task
+        run.waited = now() - since;
+        this.#succeed(run, value);
       } catch (error) {
-        if (job.clientEnd !== undefined) await this.#finishClients(job).catch(() => {}); // `error` came first
-        if (job.isEnded) return;
-        this.#fail(job, error);
+        if (run.clientEnd !== undefined) await this.#finishClients(run).catch(() => {}); // `error` came first
+        if (run.isEnded) return;
+        this.#fail(run, error);
       }
-      this.#forgetAwaited(job);
+      this.#forgetAwaited(run);
     } catch (error) {
       this.#markUnusable(`internal error in the task loop: ${String(error)}`, undefined);
     }
   }
 
   /** Waits for the unawaited subtasks of a task whose function has settled, unless the task must stop. */
-  async #finishClients(job: Job): Promise<void> {
-    const finishers = job.clientEnd?.finishers ?? [];
-    while (finishers.length > 0 && !job.isEnded && !this.#slots.mustStop(job.slot)) {
-      await this.tasks.inContext(job, finishers.pop() as () => Promise<void>);
+  async #finishClients(run: TaskRun): Promise<void> {
+    const finishers = run.clientEnd?.finishers ?? [];
+    while (finishers.length > 0 && !run.isEnded && !this.#slots.mustStop(run.slot)) {
+      await this.tasks.inContext(run, finishers.pop() as () => Promise<void>);
     }
   }
 
-  #forgetAwaited(job: Job): void {
-    if (this.tasks.awaited.delete(job)) {
+  #forgetAwaited(run: TaskRun): void {
+    if (this.tasks.awaited.delete(run)) {
       this.#isAlone = false;
       // Count the task's run as time for which seceded tasks were blocked, since it may have blocked the
       // thread after an `await`. Skip that if several tasks may run per thread, because such tasks mostly
       // wait.
-      if (this.tasks.seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
-    } else this.tasks.seceded.delete(job);
-    this.tasks.noteEnded(job);
+      if (this.tasks.seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(run);
+    } else this.tasks.seceded.delete(run);
+    this.tasks.noteEnded(run);
     if (this.tasks.asyncCount === 0) this.#parts.onAwait(false);
     // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
     // rerun or was long, because a user's timer may block the thread before the next flush.
-    const isUrgent = this.#settings.keepsState || now() - job.start > UNBATCHED_MS;
+    const isUrgent = this.#settings.keepsState || now() - run.start > UNBATCHED_MS;
     if (this.#next === this.#queue.length || isUrgent) this.flush();
     this.#runSoon();
   }
 
   /** Fails an asynchronous task that is in progress. Returns false if the task is not in progress. */
-  failAwaited(job: Job, error: unknown): boolean {
-    if (job.isEnded || !(this.tasks.awaited.has(job) || this.tasks.seceded.has(job))) return false;
-    this.#fail(job, error);
-    this.#forgetAwaited(job);
+  failAwaited(run: TaskRun, error: unknown): boolean {
+    if (run.isEnded || !(this.tasks.awaited.has(run) || this.tasks.seceded.has(run))) return false;
+    this.#fail(run, error);
+    this.#forgetAwaited(run);
     return true;
   }
 
-  #succeed(job: Job, value: unknown): void {
-    if (this.#slots.mustStop(job.slot)) return this.#stop(job, undefined);
-    if (this.#settings.validate) checkViewed(job);
+  #succeed(run: TaskRun, value: unknown): void {
+    if (this.#slots.mustStop(run.slot)) return this.#stop(run, undefined);
+    if (this.#settings.validate) checkViewed(run);
     this.#isInspected = false;
-    const isDue = job.fn === undefined || job.fn.longest > INSPECTION_MS ||
-      (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
-    if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
+    const isDue = run.fn === undefined || run.fn.longest > INSPECTION_MS ||
+      (run.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
+    if ((isDue || !isArrayIterationIntact()) && this.#inspect(run)?.isRepaired === false) return;
     const ended = now();
-    if (job.called - job.start >= MEASURE_MS) this.#parts.governor.afterCall();
-    const classes = classesOf(functionOf(job));
+    if (run.called - run.start >= MEASURE_MS) this.#parts.governor.afterCall();
+    const classes = classesOf(functionOf(run));
     const result = classes === undefined
-      ? encodeResult(job, value, this.#parts)
-      : classes.encoding(() => encodeResult(job, value, this.#parts));
-    if (!(result instanceof ParkedResult)) return this.#report(job, ended, typenameOf(value), result);
+      ? encodeResult(run, value, this.#parts)
+      : classes.encoding(() => encodeResult(run, value, this.#parts));
+    if (!(result instanceof ParkedResult)) return this.#report(run, ended, typenameOf(value), result);
     // Finish in the next turn, when no stack frame or promise refers to the value.
-    this.#parked.push({ job, ended, typename: typenameOf(value), result });
+    this.#parked.push({ run, ended, typename: typenameOf(value), result });
     this.tasks.current = undefined;
     this.tasks.noteRunner();
   }
@@ -474,97 +476,97 @@ export class TaskLoop<Large> {
     while (this.#parked.length > 0) this.#unpark(this.#parked.shift() as Parked);
   }
 
-  #unpark({ job, ended, typename, result }: Parked): void {
+  #unpark({ run, ended, typename, result }: Parked): void {
     using parked = result;
     const { governor } = this.#parts;
     try {
       governor.afterParking();
       const { nbytes } = parked;
       const describe = () => ({ text: `its result has ${bytesText(nbytes)}`, totalBytes: nbytes });
-      const read = parked.read(sparesOf(job) ?? [], (needed) => governor.makeRoom(job, needed, describe));
-      this.#report(job, ended, typename, read);
+      const read = parked.read(sparesOf(run) ?? [], (needed) => governor.makeRoom(run, needed, describe));
+      this.#report(run, ended, typename, read);
     } catch (error) {
-      this.#fail(job, error);
+      this.#fail(run, error);
     }
   }
 
   // hot: per task
-  #report(job: Job, ended: number, typename: string, result: Serialized | SlicedPayload): void {
+  #report(run: TaskRun, ended: number, typename: string, result: Serialized | SlicedPayload): void {
     const stop = now();
-    job.fn?.ran(stop - job.start);
-    this.#outcomes.success(job, ended, stop, typename, result);
-    this.#series?.noteResult(job.key, result.nbytes);
-    this.#end(job);
+    run.fn?.ran(stop - run.start);
+    this.#outcomes.success(run, ended, stop, typename, result);
+    this.#series?.noteResult(run.key, result.nbytes);
+    this.#end(run);
     if (this.#outcomes.hasLarge) this.flush(); // before the task's code can modify the result
   }
 
-  #fail(job: Job, error: unknown): void {
-    if (this.#slots.mustStop(job.slot)) return this.#stop(job, error);
-    if (this.#inspect(job)?.isRepaired === false) return;
+  #fail(run: TaskRun, error: unknown): void {
+    if (this.#slots.mustStop(run.slot)) return this.#stop(run, error);
+    if (this.#inspect(run)?.isRepaired === false) return;
     const stop = now();
-    job.fn?.ran(stop - job.start);
+    run.fn?.ran(stop - run.start);
     if (isReschedule(error)) {
-      this.#outcomes.empty(job.slot, OutcomeKind.rescheduled, skippedInputsOf(error)?.join());
-    } else if (needsNewThread(error) && this.#previous !== undefined && this.#isExpendable(job)) {
-      this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
+      this.#outcomes.empty(run.slot, OutcomeKind.rescheduled, skippedInputsOf(error)?.join());
+    } else if (needsNewThread(error) && this.#previous !== undefined && this.#isExpendable(run)) {
+      this.#outcomes.empty(run.slot, OutcomeKind.rescheduled);
       this.#markUnusable("it has other versions of a task's packages", undefined);
     } else {
       explainPermissionError(error, this.#settings.permissions, this.#settings.localCluster);
       explainImportError(error);
-      this.#outcomes.failure(job.slot, job.start, stop, error);
-      if (isFailedDownload(error) && this.#isExpendable(job)) {
+      this.#outcomes.failure(run.slot, run.start, stop, error);
+      if (isFailedDownload(error) && this.#isExpendable(run)) {
         this.#markUnusable("a download failed", undefined);
       }
     }
-    this.#end(job, error);
+    this.#end(run, error);
   }
 
-  /** Whether replacing the thread after `job` would lose no state and no other task. */
-  #isExpendable(job: Job): boolean {
+  /** Whether replacing the thread after `run` would lose no state and no other task. */
+  #isExpendable(run: TaskRun): boolean {
     const { keepsState, isIrreplaceable } = this.#settings;
     return !keepsState && !isIrreplaceable &&
-      [...this.tasks.awaited, ...this.tasks.seceded].every((one) => one === job);
+      [...this.tasks.awaited, ...this.tasks.seceded].every((one) => one === run);
   }
 
   /**
    * Finishes a task that was asked to stop; `error` is what it threw, if anything. A task that was stopped
    * only because its thread is closing gets no outcome, and runs again elsewhere.
    */
-  #stop(job: Job, error: unknown): void {
-    const order = this.#slots.stopRequestFor(job.slot);
-    if (order === StopRequest.none) return this.#end(job);
-    if (this.#inspect(job)?.isRepaired === false) return;
-    const reason = job.stopError(order);
+  #stop(run: TaskRun, error: unknown): void {
+    const order = this.#slots.stopRequestFor(run.slot);
+    if (order === StopRequest.none) return this.#end(run);
+    if (this.#inspect(run)?.isRepaired === false) return;
+    const reason = run.stopError(order);
     // Attach the thrown error as the cause only after a time-out. Nobody sees the error of a cancelled task,
     // and thousands of cancelled tasks may have to stop within the grace period.
     const isSeen = (order & StopRequest.timeout) !== 0;
     if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
-    this.#outcomes.failure(job.slot, job.start, now(), reason);
-    this.#end(job, reason);
+    this.#outcomes.failure(run.slot, run.start, now(), reason);
+    this.#end(run, reason);
   }
 
-  #end(job: Job, error?: unknown): void {
-    this.#spans?.end(job, error);
-    Atomics.store(this.#slots.states, job.slot, SlotState.finished);
-    job.end();
+  #end(run: TaskRun, error?: unknown): void {
+    this.#spans?.end(run, error);
+    Atomics.store(this.#slots.states, run.slot, SlotState.finished);
+    run.end();
     this.tasks.current = undefined;
-    this.#previous = job;
+    this.#previous = run;
     this.#hasEnded = true;
     this.tasks.noteRunner();
-    if (job.isAlone) this.flush(); // or a crash of the next task would convict this suspect
+    if (run.isAlone) this.flush(); // or a crash of the next task would convict this suspect
   }
 
   /**
-   * Checks the built-ins, and restores any that `job` modified. If it modified any, the thread is marked as
+   * Checks the built-ins, and restores any that `run` modified. If it modified any, the thread is marked as
    * unusable, and will be replaced.
    */
-  #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
+  #inspect(run: Pick<TaskRun, "key" | "hash"> | undefined): Change | undefined {
     this.#inspectedAt = now();
     this.#isInspected = true;
     const change = this.#parts.builtins.repair();
     if (change === undefined) return undefined;
-    const who = job === undefined ? "A task" : `Task "${job.key}"`;
-    this.#markUnusable(`${who} changed ${change.name}`, job?.hash);
+    const who = run === undefined ? "A task" : `Task "${run.key}"`;
+    this.#markUnusable(`${who} changed ${change.name}`, run?.hash);
     return change;
   }
 

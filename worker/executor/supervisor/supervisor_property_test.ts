@@ -15,7 +15,7 @@ const SANDBOXES = ["x", "y"].map((name) => ({ name, permissions: {}, byClient: t
 const rarely = fc.nat(7).map((n) => n === 7);
 
 /** A task, and what the worker does about it. Each run of the task does the same. */
-const job = fc.record({
+const taskPlan = fc.record({
   pause: fc.constantFrom(0, 0, 0, 0.001, 0.3),
   seconds: fc.constantFrom(0.0001, 0.0001, 0.01, 3),
   isSynchronous: fc.boolean(),
@@ -38,26 +38,26 @@ const scenario = fc.record({
   tasksPerProcess: fc.constantFrom(Infinity, Infinity, 1, 3),
   keepsState: rarely,
   startFailures: fc.constantFrom(0, 0, 0.2, 0.7),
-  jobs: fc.array(job, { maxLength: 25, size: "max" }),
+  plans: fc.array(taskPlan, { maxLength: 25, size: "max" }),
 });
 
 type Scenario = typeof scenario extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** Gives process tasks the sandbox that their job names, by its `runId`. */
+/** Gives process tasks the sandbox that their plan names, by its `runId`. */
 class SandboxedExecutor extends CheckedExecutor {
-  jobs: Scenario["jobs"] = [];
+  plans: Scenario["plans"] = [];
 
   protected override admit(request: ExecutionRequest): Task {
-    return new Task(request, undefined, SANDBOXES[this.jobs[request.runId]?.sandbox ?? -1]);
+    return new Task(request, undefined, SANDBOXES[this.plans[request.runId]?.sandbox ?? -1]);
   }
 }
 
-function environmentOf(world: World, { jobs, startFailures }: Scenario): Environment {
+function environmentOf(world: World, { plans, startFailures }: Scenario): Environment {
   const started = new Set<number>();
   const behaviour: Behaviour = {
     failsToStart: () => started.size > 0 && world.random.chance(startFailures),
     plan: ({ runId }) => {
-      const plan = jobs[runId] as Scenario["jobs"][number];
+      const plan = plans[runId] as Scenario["plans"][number];
       // A task that always blocks its thread before its outcome is reported would be rerun for ever.
       const leaves = started.has(runId) ? undefined : plan.leaves;
       started.add(runId);
@@ -77,7 +77,7 @@ function environmentOf(world: World, { jobs, startFailures }: Scenario): Environ
 }
 
 async function run(given: Scenario): Promise<void> {
-  const { kind, nthreads, tasksPerThread, keepsState, slots, jobs } = given;
+  const { kind, nthreads, tasksPerThread, keepsState, slots, plans } = given;
   const world = new World(given.seed);
   const outcomes = new Map<number, ExecutionOutcome["kind"]>();
   const onOutcomes = (batch: readonly ExecutionOutcome[]) =>
@@ -89,11 +89,11 @@ async function run(given: Scenario): Promise<void> {
     { kind, slots, tasksPerRunner },
     environmentOf(world, given),
   );
-  if (kind === "process") executor.jobs = jobs;
+  if (kind === "process") executor.plans = plans;
   const waits = new Waits(world, () => `${executor.count} tasks have no outcome:\n${world.lines.join("\n")}`);
   await waits.during(executor.start());
   let program = "first" as ProgramId;
-  for (const [runId, { pause, startsNewProgram, order, orderAfter }] of jobs.entries()) {
+  for (const [runId, { pause, startsNewProgram, order, orderAfter }] of plans.entries()) {
     if (pause > 0) await waits.pass(pause);
     const key = `task-${runId}` as Key;
     if (startsNewProgram) program = key as string as ProgramId;
@@ -108,7 +108,7 @@ async function run(given: Scenario): Promise<void> {
     if (order !== "withdraw") world.schedule(orderAfter + 1, () => executor.abandon(key, 1));
   }
   await waits.until(() => executor.count === 0);
-  assertEquals(outcomes.size, jobs.length);
+  assertEquals(outcomes.size, plans.length);
   const members = executor.runners.filter(({ phase }) => phase === "active");
   assert(members.length <= nthreads, `${members.length} runners take tasks`);
   assertEquals(new Set(members.map(({ number }) => number)).size, members.length, "numbers are unique");

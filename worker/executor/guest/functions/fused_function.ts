@@ -31,7 +31,7 @@ export interface StepFunction {
   readonly onlyReads: boolean;
 }
 
-/** The parts of a `Job` that the stop check between two steps needs. */
+/** The parts of a `TaskRun` that the stop check between two steps needs. */
 interface RunningTask {
   readonly slot: number;
   readonly isEnded: boolean;
@@ -54,9 +54,9 @@ export let findStopCheck = (): () => void => {
  */
 export function hostFusedRuns(slots: Slots, caller: () => RunningTask | undefined): void {
   findStopCheck = () => {
-    const job = caller() as RunningTask;
+    const run = caller() as RunningTask;
     return () => { // unlike a loop, the next step gets no grace period
-      if (job.isEnded || slots.mustStop(job.slot)) throw job.stopError(slots.stopRequestFor(job.slot));
+      if (run.isEnded || slots.mustStop(run.slot)) throw run.stopError(slots.stopRequestFor(run.slot));
     };
   };
 }

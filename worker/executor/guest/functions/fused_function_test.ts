@@ -2,12 +2,12 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { encodeSteps } from "../../../../protocol/messages/functions/fused_steps.ts";
 import { encodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { hostFusedRuns } from "./fused_function.ts";
-import type { Job } from "../task/job.ts";
+import type { TaskRun } from "../task/task_run.ts";
 import * as loaded from "./load_function.ts";
 import { Slots } from "../../channel/slots.ts";
 
 // This affects the whole isolate, so this file runs in its own (`tools/suites/test_groups.ts`).
-hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as Job);
+hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as TaskRun);
 
 function fusedOf(...steps: readonly object[]): loaded.TaskFunction {
   const bodies = steps.map((fields) =>

@@ -19,7 +19,7 @@ import { deserializeValue, serializeValue } from "../../../../protocol/values/se
 import type { Builtins } from "../guards/builtins.ts";
 import { InputCache } from "./input_cache.ts";
 import { measureInput } from "./input_size.ts";
-import type { Job } from "../task/job.ts";
+import type { TaskRun } from "../task/task_run.ts";
 import type { CapturedValues } from "../functions/closure_function.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
@@ -151,16 +151,16 @@ export class SharedInputs {
    *
    * @throws {Error} If the worker validates, and an earlier task has changed the cached value.
    */
-  get(job: Job, use: InputUse, input: RepeatedInput): unknown { // hot: per input
-    if (!sharesValues(use)) return this.#decode(job, use, input);
+  get(run: TaskRun, use: InputUse, input: RepeatedInput): unknown { // hot: per input
+    if (!sharesValues(use)) return this.#decode(run, use, input);
     const key = input.number * KEYS_PER_PAYLOAD + (use.isReadOnly ? 2 : input.hasViews ? 1 : 0);
     const cached = this.#cache.get(key);
-    if (cached === undefined) return this.#decodeAndCache(job, use, input, key);
-    if (cached === "uncached" || cached.task === job.task) return this.#decode(job, use, input);
+    if (cached === undefined) return this.#decodeAndCache(run, use, input, key);
+    if (cached === "uncached" || cached.task === run.task) return this.#decode(run, use, input);
     if (this.validates && input.payload !== undefined) {
-      checkUnchanged(job, use, cached.value, input.payload());
+      checkUnchanged(run, use, cached.value, input.payload());
     }
-    cached.task = job.task;
+    cached.task = run.task;
     return cached.value;
   }
 
@@ -168,25 +168,29 @@ export class SharedInputs {
    * Returns the captured values of a closure, as {@linkcode get} does for an input, and whether they need no
    * check after the task. Returns undefined if the task must decode them itself.
    */
-  captured(job: Job, declared: InputUse, values: CapturedValues): readonly [unknown, boolean] | undefined {
+  captured(
+    run: TaskRun,
+    declared: InputUse,
+    values: CapturedValues,
+  ): readonly [unknown, boolean] | undefined {
     const use = this.useFor(declared, false);
     if (!values.isAutomatic && use.sharing === "none") return undefined;
-    return [this.get(job, use, { ...values, hasViews: false }), sharesValues(use) && !this.validates];
+    return [this.get(run, use, { ...values, hasViews: false }), sharesValues(use) && !this.validates];
   }
 
-  #decodeAndCache(job: Job, use: InputUse, input: RepeatedInput, key: number): unknown {
-    if (this.#latest?.task !== job.task) {
-      this.#latest = { task: job.task, isNeeded: keysOfInputs(job) };
+  #decodeAndCache(run: TaskRun, use: InputUse, input: RepeatedInput, key: number): unknown {
+    if (this.#latest?.task !== run.task) {
+      this.#latest = { task: run.task, isNeeded: keysOfInputs(run) };
       this.#cache.trim(this.#latest.isNeeded);
     }
     const { isNeeded } = this.#latest;
-    const value = this.#decode(job, use, input);
+    const value = this.#decode(run, use, input);
     const size = measureInput(value);
     // Don't cache a value that has a buffer as a `length` property. The read-only analysis assumes that
     // `length` is a size, but `new Uint8Array(x.length)` would then be a writable view of the cached value.
     const isSafe = use.isReadOnly || !size.hasBufferAsLength;
     const isCached = isSafe && size.heapBytes + size.bufferBytes >= REUSED_BYTES_MIN &&
-      this.#cache.add(key, { value, task: job.task }, size, isNeeded);
+      this.#cache.add(key, { value, task: run.task }, size, isNeeded);
     if (!isCached) this.#cache.add(key, "uncached", NOTE_SIZE, isNeeded);
     return value;
   }
@@ -194,21 +198,21 @@ export class SharedInputs {
   /**
    * Decodes an input. Warns once if a function's tasks waste much time decoding the same inputs repeatedly.
    */
-  #decode(job: Job, use: InputUse, { number, hasViews, decode, variable }: RepeatedInput): unknown {
+  #decode(run: TaskRun, use: InputUse, { number, hasViews, decode, variable }: RepeatedInput): unknown {
     if (hasViews) return decode(); // creating views is cheap, so it is not timed
-    const fn = job.fn as LoadedFunction;
+    const fn = run.fn as LoadedFunction;
     const start = now();
     const value = decode();
     const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecodeWarning());
-    if (repeated.note(job.task, number, now() - start, fn.longest)) {
-      this.#warn(warningFor(use, variable), job.slot);
+    if (repeated.note(run.task, number, now() - start, fn.longest)) {
+      this.#warn(warningFor(use, variable), run.slot);
     }
     return value;
   }
 }
 
 /** Returns a test for the cache keys that belong to the inputs of a task. */
-function keysOfInputs({ task, batch }: Job): (key: number) => boolean {
+function keysOfInputs({ task, batch }: TaskRun): (key: number) => boolean {
   const numbers = new Set(task[6].map((index) => batch.reused.at(index)));
   return (key) => numbers.has(Math.floor(key / KEYS_PER_PAYLOAD));
 }
@@ -222,7 +226,7 @@ function warningFor({ isReadOnly }: InputUse, variable: string | undefined): str
   return `Tasks of this function spend much of their time copying ${what}. ${advice}`;
 }
 
-function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Serialized): void {
+function checkUnchanged({ key }: TaskRun, use: InputUse, value: unknown, payload: Serialized): void {
   const copyOf = (original: unknown) => deserializeValue(serializeValue(original));
   if (isDeepStrictEqual(copyOf(value), copyOf(deserializeValue(payload)))) return;
   const advice = use.isReadOnly

@@ -5,7 +5,7 @@
 import { memoryFor, RECYCLED_BYTES_MIN } from "../../../../internal/v8/shared_memory.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
-import type { Job } from "../task/job.ts";
+import type { TaskRun } from "../task/task_run.ts";
 import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format.ts";
 
 /**
@@ -13,7 +13,7 @@ import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format
  * Each call returns the same buffers, so only one caller may write to them: `shareString` if the result is a
  * large string, and otherwise `intoSpares`.
  */
-export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
+export function sparesOf({ task, batch }: TaskRun): Uint8Array[] | undefined { // hot: per task
   const places = task.length > 7 ? task[7]?.spares : undefined;
   return places === undefined ? undefined : buffersAt(batch.bytes, places);
 }

@@ -18,7 +18,7 @@ import {
   deserializeValue,
   deserializeWithViews,
 } from "../../../../protocol/values/serialize.ts";
-import type { Batch, Job } from "../task/job.ts";
+import type { Batch, TaskRun } from "../task/task_run.ts";
 import { largeAsciiIn } from "./large_strings.ts";
 import { readParked } from "../memory/parked_inputs.ts";
 import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";
@@ -52,10 +52,10 @@ export interface ArgumentParts {
  *
  * @throws {FunctionLoadError} If this thread never received the function's body, or can't load it.
  */
-export function functionOf(job: Job): TaskFunction {
-  if (job.fn !== undefined) return job.fn.get();
+export function functionOf(run: TaskRun): TaskFunction {
+  if (run.fn !== undefined) return run.fn.get();
   throw new FunctionLoadError(
-    `Cannot run task "${job.key}": this worker was not given its function ${job.hash}`,
+    `Cannot run task "${run.key}": this worker was not given its function ${run.hash}`,
   );
 }
 
@@ -66,12 +66,12 @@ export function functionOf(job: Job): TaskFunction {
  * @throws {ReferenceError} If a result is missing.
  * @throws {RangeError} If the copies do not fit in memory.
  */
-export function decodeArguments(job: Job, parts: ArgumentParts): unknown[] { // hot: per task
+export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] { // hot: per task
   const { inputs, actorAt, governor } = parts;
-  const [, , , place, length, references, dependencies, extras] = job.task;
-  if (extras?.parked !== undefined) readParked(job, extras.parked, governor);
-  const { batch } = job;
-  if (length < 0) makeRoomFor(job, valueAt(batch, place), governor);
+  const [, , , place, length, references, dependencies, extras] = run.task;
+  if (extras?.parked !== undefined) readParked(run, extras.parked, governor);
+  const { batch } = run;
+  if (length < 0) makeRoomFor(run, valueAt(batch, place), governor);
   const given = length < 0 ? unpackOwn(batch, valueAt(batch, place)) : frameView(batch.bytes, place, length);
   let hasActor = false;
   const args = deserializeArguments(given, actorAt && ((address) => (hasActor = true, actorAt(address))));
@@ -82,34 +82,34 @@ export function decodeArguments(job: Job, parts: ArgumentParts): unknown[] { // 
   placeInputs(args, references, (position, isRepeat) => {
     if (typeof position !== "number") {
       throw new ReferenceError(
-        `Cannot run task "${job.key}": the result of task "${position}" was not given`,
+        `Cannot run task "${run.key}": the result of task "${position}" was not given`,
       );
     }
     const index = dependencies[position] as number;
     const row = valueAt(batch, index);
     const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
     if (isSmall) return decodeOwn(batch, row, isRepeat);
-    use ??= inputs.useFor(inputUseOfFunction(functionOf(job)), hasActor);
-    const hasViews = use.sharing === "memory" && claimViews(job, position, row, inputs.validates);
+    use ??= inputs.useFor(inputUseOfFunction(functionOf(run)), hasActor);
+    const hasViews = use.sharing === "memory" && claimViews(run, position, row, inputs.validates);
     const decode = () => {
       if (hasViews) return deserializeWithViews(unpack(batch, row, Copied.small));
-      makeRoomFor(job, row, governor);
+      makeRoomFor(run, row, governor);
       return decodeOwn(batch, row, isRepeat);
     };
     const number = batch.reused.at(index) ?? undefined;
     if (number === undefined) return decode();
-    return inputs.get(job, use, { number, hasViews, decode, payload: () => unpack(batch, row, Copied.all) });
+    return inputs.get(run, use, { number, hasViews, decode, payload: () => unpack(batch, row, Copied.all) });
   });
   return args;
 }
 
 /** Waits for room for a task's own copy of a payload. */
-function makeRoomFor(job: Job, row: PackedValue, governor: ThreadGovernor): void {
-  const { batch, task } = job;
+function makeRoomFor(run: TaskRun, row: PackedValue, governor: ThreadGovernor): void {
+  const { batch, task } = run;
   // The last task that uses a payload takes the buffers that the thread owns, without a copy.
   const isTaken = row[1] === 1 && row[0] !== PLAIN && row[0] !== JAVASCRIPT &&
     !largeFramesOf(batch.bytes, row).some(isShared);
-  governor.makeRoom(job, isTaken ? 0 : sizeOf(row), () => {
+  governor.makeRoom(run, isTaken ? 0 : sizeOf(row), () => {
     const rows = [...task[6], ...task[4] < 0 ? [task[3]] : []].map((index) => valueAt(batch, index));
     const nbytes = sum(rows, sizeOf);
     const text = `it needs its own copy of ${bytesText(nbytes)} of inputs and arguments`;
@@ -167,17 +167,17 @@ function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: pe
 
 /**
  * Returns whether the task can get an input's large typed arrays as views of the stored result. If so,
- * records their buffers in `job.viewed`.
+ * records their buffers in `run.viewed`.
  */
-function claimViews(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
-  if (isPlainOrColumns(job.batch, row)) return false;
-  const buffers = largeFramesOf(job.batch.bytes, row);
+function claimViews(run: TaskRun, position: number, row: PackedValue, validate: boolean): boolean {
+  if (isPlainOrColumns(run.batch, row)) return false;
+  const buffers = largeFramesOf(run.batch.bytes, row);
   // Allow no views of a buffer that the task already has views of: the two inputs would overlap in a result
   // that contains both.
-  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.viewed?.has(one))) return false;
-  job.viewed ??= new Map();
+  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || run.viewed?.has(one))) return false;
+  run.viewed ??= new Map();
   for (const buffer of buffers) {
-    job.viewed.set(buffer, { position, checksum: validate ? checksumOf(buffer) : 0 });
+    run.viewed.set(buffer, { position, checksum: validate ? checksumOf(buffer) : 0 });
   }
   return true;
 }
@@ -191,7 +191,7 @@ function checksumOf(buffer: ArrayBufferLike): number {
  *
  * @throws {Error} If the task has changed one: then the allow-list is wrong about its function.
  */
-export function checkViewed({ key, viewed, task }: Job): void {
+export function checkViewed({ key, viewed, task }: TaskRun): void {
   for (const [buffer, { position, checksum }] of viewed ?? []) {
     if (checksumOf(buffer) === checksum) continue;
     const [, argument] = task[5].find((reference) => reference[0] === position) ?? [];

@@ -5,7 +5,7 @@ import { bytesText } from "../../../../internal/units.ts";
 import type { PackedValue } from "../../channel/batch_format.ts";
 import type { ParkedInputs } from "../../executor.ts";
 import { readExactly } from "./parked_result.ts";
-import type { Job } from "../task/job.ts";
+import type { TaskRun } from "../task/task_run.ts";
 import type { ThreadGovernor } from "./thread_governor.ts";
 
 /** Captured at load time, because tasks can replace it. */
@@ -17,8 +17,8 @@ const { openSync } = Deno;
  * @throws {RangeError} If the inputs do not fit in memory.
  * @throws {Error} If the file can't be read.
  */
-export function readParked(job: Job, { path, lengths }: ParkedInputs, governor: ThreadGovernor): void {
-  const { batch } = job;
+export function readParked(run: TaskRun, { path, lengths }: ParkedInputs, governor: ThreadGovernor): void {
+  const { batch } = run;
   const buffers = [...batch.bytes.buffers];
   const describe = () => {
     const totalBytes = sum(lengths.flat(), (length) => length);
@@ -26,12 +26,12 @@ export function readParked(job: Job, { path, lengths }: ParkedInputs, governor: 
   };
   using file = openSync(path);
   lengths.forEach((frames, position) => {
-    const row = batch.values[job.task[6][position] as number] as PackedValue; // no other task has this row
+    const row = batch.values[run.task[6][position] as number] as PackedValue; // no other task has this row
     frames.forEach((length, i) => {
-      governor.makeRoom(job, length, describe);
+      governor.makeRoom(run, length, describe);
       row[2 + 2 * i] = -buffers.push(readExactly(file, new Uint8Array(length)).buffer);
       row[3 + 2 * i] = length;
     });
   });
-  job.batch = { ...batch, bytes: { ...batch.bytes, buffers } };
+  run.batch = { ...batch, bytes: { ...batch.bytes, buffers } };
 }

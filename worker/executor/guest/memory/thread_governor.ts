@@ -28,7 +28,7 @@ import {
 } from "../../../../internal/v8/garbage_collection.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { Slots } from "../../channel/slots.ts";
-import type { Job } from "../task/job.ts";
+import type { TaskRun } from "../task/task_run.ts";
 
 /** Minimum milliseconds between two measurements of memory. Less work than that allocates little. */
 export const MEASURE_MS = 10;
@@ -114,7 +114,7 @@ export class ThreadGovernor {
   }
 
   /** See `TaskMemory.check`. `caller` returns the running task. */
-  duringTask(caller: () => Job | undefined, nbytes: number, describe: DescribeNeed): void { // hot: per batch
+  duringTask(caller: () => TaskRun | undefined, nbytes: number, describe: DescribeNeed): void { // hot: per batch
     if (nbytes < STEP_BYTES && now() - this.#checkedAt < MEASURE_MS) return;
     let { heapUsed, external, rss } = memoryUsage();
     if (this.#hasGrown(heapUsed + external, rss, this.#live)) {
@@ -126,10 +126,10 @@ export class ThreadGovernor {
     const totalBytes = heapUsed + external + nbytes;
     const isCause = rss + nbytes + RESERVE_BYTES > this.ledger.killBytes &&
       totalBytes > this.ledger.capacity / 2;
-    const job = isCause ? caller() : undefined;
-    if (job !== undefined) {
+    const run = isCause ? caller() : undefined;
+    if (run !== undefined) {
       this.#allowed = -1;
-      this.makeRoom(job, nbytes + RESERVE_BYTES, () => ({ text: describe(totalBytes), totalBytes }));
+      this.makeRoom(run, nbytes + RESERVE_BYTES, () => ({ text: describe(totalBytes), totalBytes }));
     }
     this.#checkedAt = now();
   }
@@ -182,7 +182,7 @@ export class ThreadGovernor {
    *
    * @throws {RangeError} If the allocation would get the process killed.
    */
-  makeRoom(job: Job, nbytes: number, describe: () => Need): void { // hot: per input
+  makeRoom(run: TaskRun, nbytes: number, describe: () => Need): void { // hot: per input
     if ((this.#allowed -= nbytes) >= 0) return;
     const { ledger } = this;
     const wanted = nbytes + (this.#allowed = STEP_BYTES);
@@ -191,13 +191,13 @@ export class ThreadGovernor {
     const { text, totalBytes } = describe();
     ledger.addWanted(wanted);
     ledger.setBusy(false);
-    const isAdmitted = this.#awaitRoom(job, wanted, totalBytes <= ledger.capacity);
+    const isAdmitted = this.#awaitRoom(run, wanted, totalBytes <= ledger.capacity);
     ledger.setBusy(true);
     ledger.addWanted(-wanted);
     if (isAdmitted) return;
     this.#allowed = 0;
     const need = `${text}, and its process already uses ${bytesText(memoryUsage().rss)}`;
-    throw doesNotFit(`Task "${keyText(job.key)}"`, need, ledger.limit);
+    throw doesNotFit(`Task "${keyText(run.key)}"`, need, ledger.limit);
   }
 
   /**
@@ -205,7 +205,7 @@ export class ThreadGovernor {
    * or the disk are still at work, however long they take. No task is refused before the main thread has
    * collected its garbage, which a busy machine can delay.
    */
-  #awaitRoom({ slot }: Job, wanted: number, fitsAlone: boolean): boolean {
+  #awaitRoom({ slot }: TaskRun, wanted: number, fitsAlone: boolean): boolean {
     const { ledger } = this;
     const stall = new Stall();
     let used = memoryUsage().rss;

@@ -11,36 +11,36 @@ import { NOBODY, type Slots, STOP } from "../../channel/slots.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 import { announceChecks, type StopChecks } from "../guards/cancellation_checks.ts";
-import { type Job, TaskInfo } from "./job.ts";
+import { TaskInfo, type TaskRun } from "./task_run.ts";
 
 const { captureStackTrace } = Error;
 
 /** What only the task loop can do to a task. */
 interface Loop {
-  secede(job: Job): void;
-  failAwaited(job: Job, error: unknown): boolean;
+  secede(run: TaskRun): void;
+  failAwaited(run: TaskRun, error: unknown): boolean;
 }
 
 /** The tasks in progress. */
 export class ActiveTasks {
   /** The task that is running synchronously right now. */
-  current: Job | undefined = undefined;
+  current: TaskRun | undefined = undefined;
   /** The task that asynchronous code belongs to. */
-  readonly context = new AsyncLocalStorage<Job>();
-  readonly inContext: <T>(job: Job, run: () => T) => T = this.context.run.bind(this.context);
+  readonly context = new AsyncLocalStorage<TaskRun>();
+  readonly inContext: <T>(run: TaskRun, call: () => T) => T = this.context.run.bind(this.context);
   /**
    * Returns the task that started the calling code, even if that task has ended; undefined if there is none.
    */
-  readonly origin: () => Job | undefined = this.context.getStore.bind(this.context);
+  readonly origin: () => TaskRun | undefined = this.context.getStore.bind(this.context);
   /** Asynchronous tasks in progress that have not seceded. */
-  readonly awaited = new Set<Job>();
+  readonly awaited = new Set<TaskRun>();
   /** Asynchronous tasks in progress that have seceded. */
-  readonly seceded = new Set<Job>();
+  readonly seceded = new Set<TaskRun>();
   /**
    * A task that has just ended because a stop check threw in it. Until the next event-loop turn, stop checks
    * also throw in any asynchronous code that this task left running.
    */
-  #justStopped: Job | undefined = undefined;
+  #justStopped: TaskRun | undefined = undefined;
   readonly #slots: Slots;
   readonly #settings: TaskSettings;
   readonly #loop: Loop;
@@ -68,76 +68,76 @@ export class ActiveTasks {
 
   /** Implements `currentTask()` for the calling code. */
   currentTask(): CurrentTask | undefined {
-    const job = this.caller();
-    if (job === undefined) return undefined;
-    return job.info ??= new TaskInfo(job, this.#slots, this.#settings);
+    const run = this.caller();
+    if (run === undefined) return undefined;
+    return run.info ??= new TaskInfo(run, this.#slots, this.#settings);
   }
 
   /** Aborts the signal of an asynchronous task that must stop. A synchronous task polls the slots instead. */
   interrupt(slot: number): void {
-    for (const jobs of [this.awaited, this.seceded]) {
-      for (const job of jobs) {
-        if (job.slot !== slot) continue;
-        this.inContext(job, () => job.info?.pollStop());
-        this.#notifyIfDue(job);
+    for (const runs of [this.awaited, this.seceded]) {
+      for (const run of runs) {
+        if (run.slot !== slot) continue;
+        this.inContext(run, () => run.info?.pollStop());
+        this.#notifyIfDue(run);
         // If the thread can't be replaced, fail the task, but only after the grace period. Stop checks can
         // interrupt the task's remaining code only as long as the loop still awaits the task.
         if (this.#settings.isIrreplaceable) {
-          setTimeout(() => this.#loop.failAwaited(job, undefined), this.#settings.grace);
+          setTimeout(() => this.#loop.failAwaited(run, undefined), this.#settings.grace);
         }
       }
     }
   }
 
-  #notifyIfDue(job: Job): void {
-    if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
+  #notifyIfDue(run: TaskRun): void {
+    if (this.#slots.isDue(run.slot)) run.clientEnd?.stopped.resolve();
   }
 
   /**
    * Keeps a task with a client from being interrupted again, so that it can clean up; see
-   * {@linkcode Job.isStoppable}.
+   * {@linkcode TaskRun.isStoppable}.
    */
-  #spare(job: Job): void {
-    if (job.clientEnd === undefined || job.isEnded || this.#settings.isIrreplaceable) return;
-    job.clientEnd.isSpared = true;
+  #spare(run: TaskRun): void {
+    if (run.clientEnd === undefined || run.isEnded || this.#settings.isIrreplaceable) return;
+    run.clientEnd.isSpared = true;
     this.noteRunner();
   }
 
   /** Publishes which task owns the running code: the synchronous task, or else the only asynchronous one. */
   noteRunner(): void { // hot: per task
-    let job = this.current;
-    if (job === undefined && this.asyncCount === 1) {
-      [job] = this.awaited.size === 1 ? this.awaited : this.seceded;
+    let run = this.current;
+    if (run === undefined && this.asyncCount === 1) {
+      [run] = this.awaited.size === 1 ? this.awaited : this.seceded;
     }
-    this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
+    this.#slots.setRunner(run?.isStoppable === true ? run.slot : NOBODY);
   }
 
   /** Records that the calling task opens a client, and returns what that client needs to know. */
   noteClient(): ClientTask {
-    const job = this.caller();
-    if (job === undefined) {
+    const run = this.caller();
+    if (run === undefined) {
       throw new DistributedError("NO_TASK", "Cannot create a client for a task that has already ended");
     }
-    const { stopped, ended, finishers } = job.clientEnd ??= {
+    const { stopped, ended, finishers } = run.clientEnd ??= {
       isSpared: false,
       stopped: Promise.withResolvers(),
       ended: Promise.withResolvers(),
       finishers: [],
     };
-    this.#notifyIfDue(job);
+    this.#notifyIfDue(run);
     return {
       stopped: stopped.promise,
       ended: ended.promise,
-      spare: () => this.#spare(job),
-      secede: () => this.#loop.secede(job),
+      spare: () => this.#spare(run),
+      secede: () => this.#loop.secede(run),
       beforeEnd: (finish) => void finishers.push(finish),
     };
   }
 
   /** Returns the task that the calling code belongs to. */
-  caller(): Job | undefined {
-    const job = this.current ?? this.origin();
-    return job?.isEnded === true ? undefined : job;
+  caller(): TaskRun | undefined {
+    const run = this.current ?? this.origin();
+    return run?.isEnded === true ? undefined : run;
   }
 
   /**
@@ -147,14 +147,14 @@ export class ActiveTasks {
    * for it.
    */
   #stopError(check: () => unknown): Error {
-    const job = this.caller();
-    const error = job?.stopError(this.#slots.stopRequestFor(job.slot)) ??
+    const run = this.caller();
+    const error = run?.stopError(this.#slots.stopRequestFor(run.slot)) ??
       new Error("Stopped a loop that a finished task left running, because its thread is needed");
     captureStackTrace(error, check); // start the trace at the user's loop
-    if (job !== undefined) {
-      job.wasInterrupted = true;
-      this.#notifyIfDue(job);
-      this.#spare(job);
+    if (run !== undefined) {
+      run.wasInterrupted = true;
+      this.#notifyIfDue(run);
+      this.#spare(run);
     }
     return error;
   }
@@ -162,18 +162,18 @@ export class ActiveTasks {
   /** The slow path of a stop check: throws if the calling task, or the whole thread, must stop. */
   #checkStop(): void {
     this.#slots.setHeapCheck(false);
-    const job = this.current ?? this.origin();
-    const shouldStop = job !== undefined &&
-      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#justStopped);
+    const run = this.current ?? this.origin();
+    const shouldStop = run !== undefined &&
+      (run.isStoppable ? this.#slots.isDue(run.slot) : run === this.#justStopped);
     if (shouldStop || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
   /** Publishes the owner of the running code after an asynchronous task has ended, and was removed. */
-  noteEnded(job: Job): void {
+  noteEnded(run: TaskRun): void {
     // Also stop any asynchronous code that an interrupted task left running. It may loop in microtasks, and
     // would starve the event loop.
-    if (job.wasInterrupted) this.#justStopped = job;
-    if (job.wasInterrupted && this.asyncCount === 0) this.#slots.setRunner(STOP);
+    if (run.wasInterrupted) this.#justStopped = run;
+    if (run.wasInterrupted && this.asyncCount === 0) this.#slots.setRunner(STOP);
     else this.noteRunner();
   }
 

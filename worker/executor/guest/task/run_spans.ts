@@ -7,13 +7,13 @@ import { keySplit } from "../../../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import { SpanKind } from "../../../../runtime/telemetry/opentelemetry_api.ts";
 import { markFailed, type OpenSpan, Tracing, withinSpan } from "../../../../runtime/telemetry/tracing.ts";
-import type { Job } from "./job.ts";
+import type { TaskRun } from "./task_run.ts";
 import type { TaskFunction } from "../functions/load_function.ts";
 
 /** Makes the spans of one thread. */
 export class RunSpans {
   readonly #tracing: Tracing;
-  readonly #open = new WeakMap<Job, OpenSpan>();
+  readonly #open = new WeakMap<TaskRun, OpenSpan>();
 
   private constructor(tracing: Tracing) {
     this.#tracing = tracing;
@@ -26,27 +26,27 @@ export class RunSpans {
   }
 
   /** Wraps a task's function in a span, if the task is part of a trace. */
-  around(job: Job, fn: TaskFunction): TaskFunction {
-    const traceparent = job.task[7]?.traceparent;
+  around(run: TaskRun, fn: TaskFunction): TaskFunction {
+    const traceparent = run.task[7]?.traceparent;
     if (traceparent === undefined) return fn;
     return (...args) => {
-      const attributes = { "dask.task.key": job.key };
+      const attributes = { "dask.task.key": run.key };
       const options = { kind: SpanKind.consumer, attributes };
-      const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
+      const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(run.key))}`, options);
       // If the trace is not sampled, still make its parent span the active one. Otherwise each span that the
       // task creates would start a new trace, which might be sampled.
       if (span === undefined) return withinSpan(traceparent, () => fn(...args));
-      this.#open.set(job, span);
+      this.#open.set(run, span);
       return this.#tracing.within(span, () => fn(...args));
     };
   }
 
   /** Ends a task's span. `error` is set if the task failed. */
-  end(job: Job, error?: unknown): void {
-    const open = this.#open.get(job);
+  end(run: TaskRun, error?: unknown): void {
+    const open = this.#open.get(run);
     if (open === undefined) return;
     if (error !== undefined) markFailed(open, error);
     open.span.end();
-    this.#open.delete(job);
+    this.#open.delete(run);
   }
 }

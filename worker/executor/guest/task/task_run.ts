@@ -45,8 +45,8 @@ export interface ViewedInput {
   readonly checksum: number;
 }
 
-/** A task that this thread has received. */
-export class Job {
+/** One run of a task, from the moment that this thread receives it. */
+export class TaskRun {
   /** Index of the task in the shared `Slots`. */
   readonly slot: number;
   /** Key of the task. */
@@ -142,43 +142,43 @@ export class Job {
 
 /** The object that `currentTask()` returns to a task. */
 export class TaskInfo implements CurrentTask, CachedTaskInfo {
-  readonly #job: Job;
+  readonly #run: TaskRun;
   readonly #slots: Slots;
   readonly #controller = new AbortController();
   readonly #settings: TaskSettings;
   readonly worker: Address;
 
   /** `slots` has the task's stop request. */
-  constructor(job: Job, slots: Slots, settings: TaskSettings) {
-    this.#job = job;
+  constructor(run: TaskRun, slots: Slots, settings: TaskSettings) {
+    this.#run = run;
     this.#slots = slots;
     this.#settings = settings;
     this.worker = settings.worker;
   }
 
   get key(): Key {
-    return keyText(this.#job.key) as Key; // the key as the client program wrote it
+    return keyText(this.#run.key) as Key; // the key as the client program wrote it
   }
 
   get attempt(): number {
-    return this.#job.task[7]?.attempt ?? 1;
+    return this.#run.task[7]?.attempt ?? 1;
   }
 
   get skipRule(): SkipRule | undefined {
-    return this.#job.task[7]?.skipRule;
+    return this.#run.task[7]?.skipRule;
   }
 
   /** Polls for a stop request on each read, for functions that never yield to the event loop. */
   get signal(): AbortSignal {
-    if (!this.#job.isEnded && !this.#settings.isIrreplaceable) this.#slots.setHasSignal(this.#job.slot);
+    if (!this.#run.isEnded && !this.#settings.isIrreplaceable) this.#slots.setHasSignal(this.#run.slot);
     this.pollStop();
     return this.#controller.signal;
   }
 
   /** Aborts the signal if the task has a stop request. */
   pollStop(): void {
-    if (this.#job.isEnded || this.#controller.signal.aborted) return;
-    const order = this.#slots.stopRequestFor(this.#job.slot);
-    if (order !== StopRequest.none) this.#controller.abort(this.#job.stopError(order));
+    if (this.#run.isEnded || this.#controller.signal.aborted) return;
+    const order = this.#slots.stopRequestFor(this.#run.slot);
+    if (order !== StopRequest.none) this.#controller.abort(this.#run.stopError(order));
   }
 }
