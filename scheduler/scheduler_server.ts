@@ -223,8 +223,8 @@ export class SchedulerServer {
       describe,
     });
     fanOut.plugins.restore(facts.of("plugin"));
-    const countRefusal = () => this.#credentials.countRefusal();
-    const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
+    const { refusals } = this.#credentials;
+    const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals };
     const streams = new Streams({
       ...shared,
       machines: this.#machines,

@@ -4,6 +4,7 @@ import { captureLog } from "../tests/support/logs.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { type Authorization, AuthorizationRules } from "./authorization.ts";
 import { OpenConnections } from "./live/open_connections.ts";
+import { Refusals } from "./live/refusals.ts";
 import { parseLists, Revocation } from "./revocation.ts";
 import { PeerTrustPolicy } from "./peer_trust_policy.ts";
 import { parseCertificate } from "./x509/certificate.ts";
@@ -51,7 +52,9 @@ Deno.test("OpenConnections.recheck closes connections whose CA or rule was remov
       grant,
       end: (error) => reason = error.message.replace(/^.* refused: /, ""),
     });
-    const lines = captureLog(() => assertEquals(connections.recheck(trust), reason === "" ? 0 : 1));
+    const refusals = new Refusals();
+    const lines = captureLog(() => connections.recheck(trust, refusals));
+    assertEquals([refusals.ended, refusals.latest.length], reason === "" ? [0, 0] : [1, 1]);
     assertEquals(lines.length, reason === "" ? 0 : 1);
     forget();
     assertEquals([...connections.peers()], []);

@@ -37,8 +37,8 @@ export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard 
     }
     const peer = comm.tls?.peer; // hot: per request
     if (peer?.grant === undefined || mayUse(access, peer.grant)) return undefined;
-    if (context !== undefined) context.refusals.operation++;
     const reason = whyDenied(access, peer.name, peer.grant);
+    context?.refusals.addOperation(comm.peerAddress, op, reason);
     peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
     return `The ${role} refuses "${op}": ${reason}`;
   };

@@ -1,5 +1,6 @@
 /** Handlers of requests from clients, workers and tools. */
 
+import type { Refusals } from "../../security/live/refusals.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
@@ -111,8 +112,8 @@ export interface OperationHost {
   links(): ConnectionInfo[];
   /** Answers a request for a path of the dashboard. */
   readonly dashboard: DashboardOperation;
-  /** Counts a request that was denied for lack of permission. */
-  countRefusal(): void;
+  /** Records the requests that are denied for lack of permission; undefined without TLS. */
+  readonly refusals: Refusals | undefined;
   /** Called before all tasks are cancelled and all workers restart. */
   onRestart(): void;
   /** Closes the scheduler after the reply to the current request has been sent. */
@@ -131,7 +132,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     ncores: ({ workers }) => Object.fromEntries(state.workers.ncores(workers)),
     who_has: ({ keys }, comm) => {
       if (keys === null) {
-        checkMayList(comm, "who_has", host.countRefusal);
+        checkMayList(comm, "who_has", host.refusals);
         return new Entries(state.tasks.allHolders());
       }
       const found: Record<Key, readonly Address[]> = Object.create(null);
@@ -214,7 +215,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       return await driver.request(request, signal) as CopyReply | null;
     },
     log_event: async (request, comm, signal) => {
-      checkMayLog(comm, request.topic, host.countRefusal);
+      checkMayLog(comm, request.topic, host.refusals);
       await driver.request(request, signal);
       return null;
     },
@@ -334,7 +335,7 @@ function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address
   const owner = state.workers.isAbsent(address)
     ? { identity: state.workers.ownerOf(address) }
     : peers.workers.get(address)?.comm.tls?.peer;
-  checkSpeaksFor(comm, op, address, owner, host.countRefusal);
+  checkSpeaksFor(comm, op, address, owner, host.refusals);
 }
 
 /**

@@ -3,6 +3,7 @@
  * itself. Refusals use the error format that the peer expects.
  */
 
+import type { Refusals } from "../../security/live/refusals.ts";
 import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
@@ -60,7 +61,7 @@ export function checkSpeaksFor(
   op: string,
   address: string,
   owner: { readonly identity: string | null; readonly name?: string } | undefined,
-  count: () => void,
+  refusals: Refusals | undefined,
 ): void {
   const caller = comm.tls?.peer;
   if (caller?.grant?.role !== "worker" || owner === undefined) return;
@@ -69,7 +70,7 @@ export function checkSpeaksFor(
   const reason = `the certificate "${caller.name}" may not act for the worker "${address}", ` +
     `which registered with ${theirs}` +
     (caller.name === owner.name ? " with another subject or other alternative names" : "");
-  throw refusal(comm, op, reason, count);
+  throw refusal(comm, op, reason, refusals);
 }
 
 /**
@@ -99,11 +100,11 @@ export function isOwnNanny(
  *
  * @throws {Error} A `PermissionError`, if the peer is a worker.
  */
-export function checkMayList(comm: Comm, op: string, count: () => void): void {
+export function checkMayList(comm: Comm, op: string, refusals: Refusals | undefined): void {
   const peer = comm.tls?.peer;
   if (peer?.grant?.role !== "worker") return;
   const reason = `the certificate "${peer.name}" belongs to a worker, and workers may not list all keys`;
-  throw refusal(comm, op, reason, count);
+  throw refusal(comm, op, reason, refusals);
 }
 
 /**
@@ -112,17 +113,17 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
  *
  * @throws {Error} A `PermissionError`, if the peer names another topic.
  */
-export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
+export function checkMayLog(comm: Comm, topics: readonly string[], refusals: Refusals | undefined): void {
   const peer = comm.tls?.peer;
   if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
   const reason = `the certificate "${peer.name}" belongs to a worker, ` +
     `and workers must send events on their scheduler stream`;
-  throw refusal(comm, "log_event", reason, count);
+  throw refusal(comm, "log_event", reason, refusals);
 }
 
-/** Logs and counts a refusal. Returns its error. */
-function refusal(comm: Comm, op: string, reason: string, count: () => void): Error {
-  count();
+/** Logs and records a refusal. Returns its error. */
+function refusal(comm: Comm, op: string, reason: string, refusals: Refusals | undefined): Error {
+  refusals?.addOperation(comm.peerAddress, op, reason);
   peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
   return Object.assign(new Error(`The scheduler refuses "${op}": ${reason}`), { name: "PermissionError" });
 }

@@ -3,6 +3,7 @@
  * the state machine.
  */
 
+import type { Refusals } from "../../security/live/refusals.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import {
@@ -40,8 +41,8 @@ const QUICK_MESSAGES = 32;
 export interface InboxHost {
   /** Logs misbehaviour of peers. */
   readonly log: RateLimitedLog;
-  /** Counts a message that was denied for lack of permission. */
-  readonly countRefusal: () => void;
+  /** Records the messages that are denied for lack of permission; undefined without TLS. */
+  readonly refusals: Refusals | undefined;
   /** The registered peers. Used to ignore messages from a stream whose peer is no longer registered. */
   readonly peers: PeerRegistry;
   /** Receives clients' messages. */
@@ -120,7 +121,7 @@ function answerInvalid(
 function permitted(
   messages: ClientStreamMessage[],
   { comm, stream, isJournaled }: ClientPeer,
-  { log, countRefusal, platform: { clock } }: InboxHost,
+  { log, refusals, platform: { clock } }: InboxHost,
 ): ClientStreamMessage[] {
   const peer = comm.tls?.peer;
   const grant = peer?.grant;
@@ -130,8 +131,8 @@ function permitted(
     if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
     // Deny a subscription silently if the client made it automatically, without its user asking.
     if (message.op === "subscribe-topic" && isAutomaticSubscription(comm, message.topic)) return false;
-    countRefusal();
     const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
+    refusals?.addOperation(comm.peerAddress, op, reason);
     log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
     if (message.op === "subscribe-topic") { // send the refusal first: an acknowledgement alone means success
       const event = [clock.time(), `Not subscribed: ${reason}`] as const;

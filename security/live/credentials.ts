@@ -9,6 +9,7 @@
 
 import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
+import type { Refusals } from "./refusals.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry_warnings.ts";
 import { SecurityError } from "../material/errors.ts";
@@ -152,9 +153,9 @@ export class Credentials {
     }
   }
 
-  /** Counts an operation that was refused because the peer lacks the rights. */
-  countRefusal(): void {
-    if (this.#context !== undefined) this.#context.refusals.operation++;
+  /** The peers that were refused; undefined without TLS. */
+  get refusals(): Refusals | undefined {
+    return this.#context?.refusals;
   }
 
   /** Returns the status of the certificates and the refusal counters; undefined without TLS. */

@@ -6,6 +6,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { covers, type Grant } from "../../protocol/messages/types/access_grant.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
 import type { PeerTrustPolicy, Refused } from "../peer_trust_policy.ts";
+import type { Refusals } from "./refusals.ts";
 import type { Certificate } from "../x509/certificate.ts";
 
 const logger = getLogger("distributed.security");
@@ -20,22 +21,6 @@ export interface OpenConnection {
   readonly grant: Grant | undefined;
   /** Aborts the connection with the given reason. */
   readonly end: (reason: Error) => void;
-}
-
-/** Counters of refusals, by reason. */
-export class Refusals {
-  /** Peers that failed the TLS handshake or the TLS policy. */
-  handshake = 0;
-  /** Number of peers that were refused because their certificate is revoked. */
-  revoked = 0;
-  /** Number of peers whose certificate matches no authorization rule, or has the wrong role. */
-  unauthorized = 0;
-  /** Number of requests that were refused because the peer may not use the operation. */
-  operation = 0;
-  /** Open connections that were closed because their peer is no longer trusted. */
-  ended = 0;
-  /** Connections that were rejected before their handshake because of rate limits. */
-  keptOut = 0;
 }
 
 /** The open TLS connections of one role. */
@@ -59,20 +44,18 @@ export class OpenConnections {
   }
 
   /**
-   * Closes all connections whose peer `trust` no longer accepts with at least the same rights. Returns the
-   * number of closed connections.
+   * Closes all connections whose peer `trust` no longer accepts with at least the same rights, and adds them
+   * to `refusals`.
    */
-  recheck(trust: PeerTrustPolicy): number {
-    let ended = 0;
+  recheck(trust: PeerTrustPolicy, refusals: Refusals): void {
     for (const connection of [...this.#connections]) {
       const reason = reasonToClose(trust.keep(connection.chain), connection);
       if (reason === undefined) continue;
       const error = policyRefusal(connection.peer, reason);
       logger.warning(`Closed a connection: ${error.message}`);
       connection.end(error);
-      ended++;
+      refusals.add("ended", connection.peer.address, error.message);
     }
-    return ended;
   }
 }
 

@@ -20,7 +20,8 @@ import { diagnose } from "../x509/explain_rejection.ts";
 import { digest } from "../material/file_changes.ts";
 import { findPath, type Purpose } from "../x509/path_validation.ts";
 import { canAsk } from "../x509/webpki.ts";
-import { OpenConnections, Refusals } from "./open_connections.ts";
+import { OpenConnections } from "./open_connections.ts";
+import { Refusals } from "./refusals.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../handshake_policy.ts";
 import { PeerTrustPolicy } from "../peer_trust_policy.ts";
@@ -69,7 +70,7 @@ export interface SecuritySource {
 export class TlsContext implements TlsContextOptions {
   /** The open TLS connections. */
   readonly connections: OpenConnections = new OpenConnections();
-  /** Number of refusals by reason. */
+  /** The peers that were refused. */
   readonly refusals: Refusals = new Refusals();
   readonly #onChange = new Set<() => void>();
   readonly #source: SecuritySource;
@@ -177,7 +178,7 @@ export class TlsContext implements TlsContextOptions {
     this.#given = record;
     this.#generation++;
     for (const changed of this.#onChange) changed();
-    this.refusals.ended += this.connections.recheck(this.trust);
+    this.connections.recheck(this.trust, this.refusals);
   }
 
   /** Calls `changed` after every reload, until the returned function is called. */

@@ -239,7 +239,11 @@ class NodeListener implements TlsListener {
     if (this.#closing) return;
     const { context, onRefused } = this.#options;
     const refusal = asRefusal(error, this.#peerOf(address), "handshake");
-    context.refusals[refusal instanceof TlsRefusedError ? refusal.kind : "handshake"]++;
+    context.refusals.add(
+      refusal instanceof TlsRefusedError ? refusal.kind : "handshake",
+      address,
+      refusal.message,
+    );
     onRefused(refusal, address, handshake?.costMs ?? 0);
   }
 

@@ -46,7 +46,9 @@ async function dial(options: TlsDialOptions): Promise<ByteStream> {
     try {
       return await dialAddress(address, { ...options, signal }, peer, onConnect);
     } catch (error) {
-      if (error instanceof TlsRefusedError && error.side === "here") context.refusals[error.kind]++;
+      if (error instanceof TlsRefusedError && error.side === "here") {
+        context.refusals.add(error.kind, peer.address, error.message);
+      }
       throw error;
     }
   };

@@ -196,6 +196,16 @@ export interface CertificateFacts {
   readonly days_left: number;
 }
 
+/** A connection or request that a server refused. */
+export interface RefusedPeer {
+  /** Time in seconds since the epoch. */
+  readonly time: number;
+  /** The peer's host and port. */
+  readonly address: string;
+  /** Why it was refused, with the name in its certificate if it showed one. */
+  readonly reason: string;
+}
+
 /** Numbers of connections and requests that a server refused, by reason. */
 export interface RefusalCounts {
   /**
