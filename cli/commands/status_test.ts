@@ -50,11 +50,11 @@ Deno.test("status shows what waits for a worker, and why", async () => {
   const futures = client.with({ workers: ["typo"] }).map((x: number) => x, [1, 2]);
   for (const future of futures) await client.story(future); // other questions can overtake the tasks
   const { waiting } = await client.schedulerInfo();
-  assertEquals(waiting, [{ reason: "there is no worker for TypeScript", tasks: 2, graphs: 0 }]);
+  assertEquals(waiting, [{ reason: "there is no worker", tasks: 2, graphs: 0 }]);
   const text = statusText(await fetchStatus(await question(scheduler.address, security)));
   assertMatch(
     text,
-    /^ +2 +0 +there is no worker for TypeScript$/m,
+    /^ +2 +0 +there is no worker$/m,
   );
   await client.cancel(futures);
 });

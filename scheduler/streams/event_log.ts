@@ -1,5 +1,6 @@
 /** Writes the scheduler's events to its log, with the wording of `distributed/scheduler.py`. */
 
+import { DEPARTURES } from "../../protocol/messages/monitoring/worker_departure.ts";
 import { addressHost } from "../../comm/core/address.ts";
 import { isLoopback } from "../../comm/core/host_resolution.ts";
 import { contactHost } from "../../comm/core/network_interfaces.ts";
@@ -36,11 +37,13 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.warning(`Refusing new tasks of client ${event.client}, because ${event.reason}`);
     case "worker-added":
       return logger.info(`Register worker addr: ${event.worker} name: ${event.name}`);
-    case "worker-removed":
-      logger.info(
-        `Remove worker addr: ${event.worker} name: ${event.name}`,
+    case "worker-removed": {
+      const { hasDied, reason } = DEPARTURES[event.departure];
+      logger[hasDied ? "warning" : "info"](
+        `Remove worker addr: ${event.worker} name: ${event.name} (${reason})`,
       );
       return logLoss(event.worker, event.loss);
+    }
     case "worker-silent":
       return logger.warning(
         `Worker failed to heartbeat for ${event.seconds.toFixed(0)}s; ` +

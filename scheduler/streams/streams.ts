@@ -276,6 +276,7 @@ export class Streams {
       ...registration.rejoin === true && { isRejoining: true },
     } as const;
     let reply: Promise<unknown> | undefined;
+    let isOrderly = false;
     try {
       const { refusal } = driver.ask<"add-worker">(question, (answer) => {
         if (answer.refusal !== undefined) return;
@@ -287,12 +288,14 @@ export class Streams {
       await reply;
       const inbox = workerInbox(address, peer, this.#host);
       const end = await handleStream(comm, inbox, workerStreamParts, first);
+      isOrderly = end.orderly;
       logInvalidMessage(log, end, comm, `worker ${address}`);
     } finally {
       // Remove the worker only if no other worker has registered with the same address meanwhile.
       if (peers.workers.get(address) === peer) {
         const stimulusId = `handle-worker-cleanup-${clock.time()}`;
-        driver.handle([{ op: "remove-worker", worker: address, stimulusId }]);
+        const departure = isOrderly ? "closed" : "disconnected";
+        driver.handle([{ op: "remove-worker", worker: address, departure, stimulusId }]);
         peers.workers.delete(address);
       }
       peer.ended.resolve();

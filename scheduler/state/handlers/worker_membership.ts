@@ -116,11 +116,14 @@ function scheduleOnSmaller(m: SchedulerMachine, left: WorkerState): void {
 export function removeWorker(
   m: SchedulerMachine,
   ws: WorkerState,
-  options: Pick<RemoveWorker, "expected" | "close" | "announce">,
+  options: Pick<RemoveWorker, "expected" | "departure" | "close" | "announce">,
 ): Afterwards {
   assert(m.workers.get(ws.address) === ws, "The worker to remove is not the one registered at its address");
   const { stimulusId } = m;
   const { expected = false } = options;
+  ws.departure = ws.hasExceededMemory
+    ? "memory"
+    : options.departure ?? (expected ? "closed" : "disconnected");
   const givenUp: { key: Key; deaths: number }[] = [];
   const unique: TaskState[] = [];
   if (options.close ?? true) m.outbox.sendToWorker(ws, { op: "close", reason: "scheduler-remove-worker" });
@@ -146,7 +149,8 @@ export function removeWorker(
     m.recommendations.add(ts, ts.isData ? State.FORGOTTEN : State.RELEASED);
   }
   const loss = { recomputed: [] as Key[], lost: [] as Key[], cancelled: [] as Key[], givenUp };
-  m.emit({ event: "worker-removed", worker: ws.address, name: ws.name, expected, stimulusId, loss });
+  const { address: worker, name, departure } = ws;
+  m.emit({ event: "worker-removed", worker, name, expected, departure, stimulusId, loss });
   return () => {
     assert(ws.processing.size === 0, "A removed worker still has assigned tasks");
     assert(ws.longRunning.size === 0, "A removed worker still has long-running tasks");

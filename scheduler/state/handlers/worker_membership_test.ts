@@ -94,6 +94,7 @@ Deno.test("Removing a worker reports the results, values and tasks that were los
   assertEquals(fixture.state.takeEvents()[0], {
     event: "worker-removed",
     expected: false,
+    departure: "disconnected",
     worker: A,
     name: "ay",
     stimulusId: "remove-worker-5000",

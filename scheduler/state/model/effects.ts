@@ -3,6 +3,7 @@
  * deadline.
  */
 
+import type { Departure } from "../../../protocol/messages/monitoring/worker_departure.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
@@ -140,6 +141,7 @@ export type SchedulerEvent =
     readonly name: string;
     /** Whether the worker was told to leave. */
     readonly expected: boolean;
+    readonly departure: Departure;
     readonly stimulusId: string;
     readonly loss: WorkerLoss;
   }

@@ -6,6 +6,7 @@
  * `handle` or by a later one.
  */
 
+import type { Departure } from "../../../protocol/messages/monitoring/worker_departure.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type {
@@ -106,6 +107,8 @@ export interface RemoveWorker {
   readonly worker: Address;
   /** Whether the removal was planned, so that the worker's tasks are not blamed for it. Default: false. */
   readonly expected?: boolean;
+  /** How the worker left. Default: `"closed"` if that was expected, and otherwise `"disconnected"`. */
+  readonly departure?: Departure;
   /** Whether the worker is told to shut down. Default: true. */
   readonly close?: boolean;
   /** Whether the other workers are notified; needless if they are all removed, too. Default: true. */

@@ -1,5 +1,6 @@
 /** The scheduler's record of one worker (`distributed/scheduler.py`, `WorkerState`). */
 
+import type { Departure } from "../../../protocol/messages/monitoring/worker_departure.ts";
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { workerLabel } from "../../../protocol/messages/monitoring/worker_label.ts";
@@ -232,6 +233,8 @@ export class WorkerState {
   isExpired = false;
   /** Whether this worker was removed. */
   hasLeft = false;
+  /** How the worker left; meaningful only if `hasLeft`. */
+  departure: Departure = "closed";
   /** Whether its nanny has reported that it kills this worker for exceeding its memory limit. */
   hasExceededMemory = false;
   /** Messages to be sent. Owned by `Outbox`. */

@@ -101,5 +101,5 @@ export function replacedWorkers(
 /** Removes a worker that will not rejoin. Its tasks are not blamed, since nobody saw how it ended. */
 export function removeAbsent(m: SchedulerMachine, ws: WorkerState, now: number): Afterwards {
   m.begin(`worker-absent-${now}`, now);
-  return removeWorker(m, ws, { expected: true, close: false });
+  return removeWorker(m, ws, { expected: true, departure: "absent", close: false });
 }

@@ -244,7 +244,7 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   const isMember = !ws.hasLeft;
   if (isMember && remove) {
     m.begin(stimulusId, m.now);
-    afterwards = removeWorker(m, ws, { expected: true, close: closeWorkers });
+    afterwards = removeWorker(m, ws, { expected: true, departure: "retired", close: closeWorkers });
   } else if (isMember && closeWorkers) {
     m.outbox.sendToWorker(ws, { op: "close", reason: "scheduler-close-worker" });
   }

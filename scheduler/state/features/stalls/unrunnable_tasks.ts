@@ -52,6 +52,8 @@ export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
     "An unrunnable task is in neither the state `no-worker` nor `queued`",
   );
   const { pool, restrictions, resources, looseRestrictions } = ts;
+  // Name the language only if it matters: most clusters have no Python workers.
+  if (m.workers.size === 0 && pool?.runtime !== "python") return "there is no worker";
   if (pool === null || pool.workers.length === 0) return missingWorker(pool?.runtime);
   const only = restrictions === null || looseRestrictions ? [] : restrictions.slice(0, 5);
   const names = only.map(keyText).join(", ");

@@ -23,9 +23,9 @@ Deno.test("A client is warned once, after three seconds, that no worker can run 
   const fixture = new Fixture();
   assertEquals([fixture.waiting, fixture.state.nextDeadline], [[], null]);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z"]]));
-  assertEquals(fixture.waiting, [{ reason: "there is no worker for TypeScript", tasks: 2, graphs: 0 }]);
+  assertEquals(fixture.waiting, [{ reason: "there is no worker", tasks: 2, graphs: 0 }]);
   assertEquals(fixture.state.nextDeadline, fixture.now - 1 + 3);
-  const text = `Waiting for a worker: task "x" can't run, as there is no worker for TypeScript. Start one`;
+  const text = `Waiting for a worker: task "x" can't run, as there is no worker. Start one`;
   assertEquals(fixture.pass(), [[ALICE, text]]);
   assertEquals([fixture.pass(), fixture.state.nextDeadline], [[], null]);
   fixture.client(BOB, updateGraph([["late"]]));

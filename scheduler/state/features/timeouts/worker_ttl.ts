@@ -65,7 +65,7 @@ export class WorkerTtl implements Feature {
       workers: [worker],
       ttl: this.#seconds,
     });
-    return removeWorker(m, ws, { close: false });
+    return removeWorker(m, ws, { departure: "silent", close: false });
   }
 
   setBack(seconds: number): void {
