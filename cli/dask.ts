@@ -4,6 +4,7 @@
  */
 
 import { runtime } from "../internal/js_runtime_compat.ts";
+import { commandList } from "./commands/command_group.ts";
 import { setCommandName } from "./program/command_name.ts";
 import { UsageError } from "./flags/flags.ts";
 import { printText, runProgram, runRole, VERSION } from "./program/run_as_process.ts";
@@ -55,7 +56,7 @@ export async function runDask(): Promise<never> {
   if (setup !== undefined) return await setup.run(args);
   return await runProgram("client", async () => {
     if (name === "--version") return void printText(`${VERSION}\n`);
-    const { commandList, runClient, SUBCOMMANDS } = await import("./client.ts");
+    const { runClient, SUBCOMMANDS } = await import("./client.ts");
     if (Object.hasOwn(SUBCOMMANDS, name)) return await runClient([name, ...args]);
     const all = { ...SETUP_COMMANDS, ...SUBCOMMANDS };
     if (name === "--help") {

@@ -55,6 +55,9 @@ const BODIES = kind(same([["f", ARGS]], []), [
   [["f", ARGS, 1]],
   [null],
 ]);
+const LINE = { time: 1.5, key: "a", attempt: 1, level: "info", text: "t" };
+const LINES = kind(same([LINE, { ...LINE, key: null }], []), [ABSENT, ["t"], [{ ...LINE, level: "loud" }]]);
+const LINE_COUNT = kind(same(3, 0), [ABSENT, "3", -1, 1.5]);
 const ABOUT_KEYS = { keys: KEYS, stimulus_id: TEXT };
 
 /** Fields of each message in one direction of a stream. The compiler reports those that are missing. */
@@ -161,6 +164,8 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   "worker-threads": { nthreads: kind(same(2, 0), [ABSENT, "2", -1, 1.5]) },
   "keep-alive": {},
   "log-event": { topic: TOPIC, msg: ANYTHING },
+  "task-output": { program: TEXT, dropped: LINE_COUNT, lines: LINES },
+  "program-output": { job: NAME, first: LINE_COUNT, lines: LINES },
   "close-stream": {},
   "steal-response": { key: KEY, state: orElse(null, kind(same("ready"), [ABSENT, 1])), stimulus_id: TEXT },
 };

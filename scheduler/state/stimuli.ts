@@ -256,6 +256,9 @@ export function handleWorker(
       return workers.changeThreads(m, ws, message.nthreads);
     case "log-event":
       return workers.logEvent(m, ws, message);
+    case "task-output":
+    case "program-output":
+      return m.extensions.outputArrived(m, ws, message);
     case "keep-alive":
     case "close-stream":
       return;

@@ -101,6 +101,7 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
   switch (message.op) {
     case "worker-threads":
     case "check-data":
+    case "task-output":
       return undefined;
     case "fetch-failed":
       logger.warning(message.reason); // the fetch is retried, as on Dask's workers

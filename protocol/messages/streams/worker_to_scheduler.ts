@@ -5,6 +5,7 @@
 
 import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
+import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
 import {
   type Address,
   checkAboutKey,
@@ -360,6 +361,8 @@ export const WORKER_STREAM = named({
   "worker-threads": { access: WORKERS, parse: parseWorkerThreads },
   "keep-alive": { access: WORKERS, parse: unchecked<KeepAlive> },
   "log-event": { access: WORKERS, parse: parseLogEvent },
+  "task-output": { access: WORKERS, parse: parseTaskOutput },
+  "program-output": { access: WORKERS, parse: parseProgramOutput },
   "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },
   "steal-response": { access: WORKERS, parse: parseStealResponse },
 });

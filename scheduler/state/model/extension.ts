@@ -14,6 +14,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
 import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
@@ -59,6 +60,8 @@ export interface Extension {
   readonly requests?: RequestHandlers;
   /** A worker, a task or the scheduler logged an event for the subscribers of these topics. */
   logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown): void;
+  /** A worker sent console output of a job. */
+  outputArrived?(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void;
   /** Workers gained or lost replicas. Called once per batch of stimuli. */
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether this extension told a worker to fetch a result, so that the worker's `add-keys` is trusted. */
@@ -205,6 +208,10 @@ export class Extensions {
 
   logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown): void {
     for (const extension of this.#all) extension.logEvent?.(m, topics, msg);
+  }
+
+  outputArrived(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void {
+    for (const extension of this.#all) extension.outputArrived?.(m, ws, message);
   }
 
   copiesChanged(m: SchedulerMachine): void { // hot: per batch

@@ -204,6 +204,17 @@ function ownMessages(): unknown[] {
     [{ op: "reschedule", key: "inc-1", run_id: 1, skipped: [0], ...stimulus }],
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
     [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
+    [{
+      op: "task-output",
+      program: "Client-fuzz",
+      dropped: 2,
+      lines: [{ time: 1, key: "inc-1", attempt: 1, level: "info", text: "a" }],
+    }, {
+      op: "program-output",
+      job: "0123abcd",
+      first: 2,
+      lines: [{ time: 1, key: null, attempt: 1, level: "error", text: "a" }],
+    }],
     [{ op: "worker-status-change", status: "paused", ...stimulus }, { op: "keep-alive" }],
     [{ op: "worker-threads", nthreads: 1, ...stimulus }, {
       op: "recall-tasks",

@@ -1,0 +1,12 @@
+/** The `dask job COMMAND` group: dispatches to the commands that submit, inspect and cancel jobs. */
+
+import { commandGroup } from "../command_group.ts";
+import type { Subcommand } from "../subcommand.ts";
+
+const JOB_COMMANDS: Readonly<Record<string, Subcommand>> = {};
+
+/** The `job` command. */
+export const JOB: Subcommand = {
+  about: "Running and past jobs: their state, counts, errors and output",
+  run: (args) => commandGroup("job", JOB_COMMANDS, args),
+};

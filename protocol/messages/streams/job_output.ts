@@ -1,0 +1,87 @@
+/** Not in Dask: the message in which a worker sends console output of a job to the scheduler. */
+
+import type { JobId } from "../monitoring/jobs.ts";
+import {
+  checkArray,
+  checkCount,
+  checkName,
+  checkNumber,
+  checkString,
+  isRecord,
+  type Key,
+  optionalKey,
+  type RawMessage,
+  refuse,
+} from "../types/field_validators.ts";
+import type { ProgramId } from "../types/programs.ts";
+
+/** Log level of console output. */
+export type LineLevel = "debug" | "info" | "warning" | "error";
+
+const LEVELS: readonly unknown[] = ["debug", "info", "warning", "error"] satisfies LineLevel[];
+
+/** The output of one `console` call in a task, or one line from the program of a detached job. */
+export interface OutputLine {
+  /** Time on the worker, in seconds since the epoch. */
+  readonly time: number;
+  /** Key of the task; null for the program. */
+  readonly key: Key | null;
+  /** Number of the task's run, from 1. */
+  readonly attempt: number;
+  /** Log level. A program's stdout has `"info"`, and its stderr `"error"`. */
+  readonly level: LineLevel;
+  /** The text, without the final line break. */
+  readonly text: string;
+}
+
+/** Worker → scheduler: output of the tasks of one program. */
+export interface TaskOutput {
+  /** Operation name. */
+  readonly op: "task-output";
+  /** The program that submitted the tasks. */
+  readonly program: ProgramId;
+  /** Number of lines that a rate limit has dropped since the previous message. */
+  readonly dropped: number;
+  /** The lines, oldest first. */
+  readonly lines: readonly OutputLine[];
+}
+
+/** Worker → scheduler: output of the program of a detached job, which runs on this worker. */
+export interface ProgramOutput {
+  /** Operation name. */
+  readonly op: "program-output";
+  /** Id of the job. */
+  readonly job: JobId;
+  /**
+   * Number of lines that the program wrote before these. The scheduler ignores lines that it already has, so
+   * a worker may repeat them after a reconnect, and counts those of a gap as dropped.
+   */
+  readonly first: number;
+  /** The lines, oldest first. */
+  readonly lines: readonly OutputLine[];
+}
+
+/** Parses a `task-output` message. */
+export function parseTaskOutput(message: RawMessage): TaskOutput {
+  const program = checkString(message, "program") as ProgramId;
+  return { op: "task-output", program, dropped: checkCount(message, "dropped"), lines: checkLines(message) };
+}
+
+/** Parses a `program-output` message. */
+export function parseProgramOutput(message: RawMessage): ProgramOutput {
+  const job = checkName(message, "job") as JobId;
+  return { op: "program-output", job, first: checkCount(message, "first"), lines: checkLines(message) };
+}
+
+function checkLines(message: RawMessage): OutputLine[] {
+  return checkArray(message, "lines").map((line) => {
+    if (!isRecord(line) || !LEVELS.includes(line["level"])) refuse(message, "lines", "a list of lines");
+    return {
+      time: checkNumber(line, "time"),
+      key: optionalKey(line, "key"),
+      attempt: checkCount(line, "attempt"),
+      level: line["level"] as LineLevel,
+      text: checkString(line, "text"),
+    };
+  });
+}
