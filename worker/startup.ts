@@ -116,7 +116,7 @@ export async function startWorkerShell(
       startProxy: (answer, sandbox) =>
         new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, sandbox, despiteRestarts),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
-      onConsole: (line) => self.shell?.scheduler.forwardConsole(line),
+      onConsole: (line) => self.shell?.scheduler.output.add(line),
       ...given,
     });
   const executor = stack.use(

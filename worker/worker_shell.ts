@@ -440,6 +440,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Called by the executor with the outcomes of finished tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
+    this.scheduler.output.flush();
     this.driver.onOutcomes(batch);
     this.#memory?.governor.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }

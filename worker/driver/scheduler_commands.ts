@@ -41,7 +41,7 @@ export interface CommandEffects {
   readonly onClose: (reason: string) => void;
   /** Called when the scheduler requests a status change. The worker must report its resulting status. */
   readonly onStatus: (status: WorkerStatus) => void;
-  /** Called when forwarding of the tasks' console output is switched on or off. */
+  /** Called when clients start or stop reading all console output of tasks. */
   readonly onConsole: (isWanted: boolean) => void;
   /** Called when a peer has left the cluster. */
   readonly onPeerGone: (peer: Address) => void;

@@ -17,6 +17,7 @@ import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
+import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
 import type { Programs } from "./programs.ts";
 
 /** Calls of one actor by tasks. */
@@ -249,9 +250,6 @@ export interface Threads {
   readonly failure?: Error;
 }
 
-/** Log level of a task's console output. */
-export type LineLevel = "debug" | "info" | "warning" | "error";
-
 /** The output of one `console` call in a task. */
 export interface ConsoleLine {
   /** Key of the task. */
@@ -262,6 +260,10 @@ export interface ConsoleLine {
   readonly level: LineLevel;
   /** The formatted output. */
   readonly text: string;
+  /** The program that submitted the task. */
+  readonly program: ProgramId;
+  /** Number of the task's lines that were dropped since its previous one. */
+  readonly dropped: number;
 }
 
 /** Inputs of a task whose frames are in a file, one after the other. */
@@ -340,7 +342,7 @@ export interface ExecutorOptions {
   readonly startProxy?: StartProxy;
   /** Calls the actors that tasks get as arguments. Default: all actors count as lost. */
   readonly callActor?: CallActor;
-  /** Called when a task writes to its console. The output is logged in any case. */
+  /** Called when a task writes to its console, before the task's outcome. The output is also logged. */
   readonly onConsole?: (line: ConsoleLine) => void;
 }
 

@@ -5,8 +5,10 @@
 import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
 import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
+import { NO_PROGRAM } from "../../protocol/messages/types/programs.ts";
+import type { ConsoleReport } from "./channel/messages.ts";
 import { withinSpan } from "../../runtime/telemetry/tracing.ts";
-import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } from "./executor.ts";
+import type { ExecutionFailure, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 
 const taskLogger = getLogger(TASK_LOG);
 
@@ -36,13 +38,15 @@ export function failureOf(
  * `onConsole`. `request` is undefined if the task has ended.
  */
 export function logFromTask(
-  level: LineLevel,
-  text: string,
+  { level, text, only, dropped = 0 }: ConsoleReport,
   request: ExecutionRequest | undefined,
   onConsole: ExecutorOptions["onConsole"],
 ): void {
   const info = request && { key: request.key, attempt: request.attempt ?? 1 };
-  const who = info === undefined ? "a task that has ended" : `${info.key} (attempt ${info.attempt})`;
-  withinSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, info));
-  if (request !== undefined) onConsole?.({ key: request.key, attempt: request.attempt ?? 1, level, text });
+  if (only !== "job") {
+    const who = info === undefined ? "a task that has ended" : `${info.key} (attempt ${info.attempt})`;
+    withinSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, info));
+  }
+  if (only === "log" || info === undefined) return;
+  onConsole?.({ ...info, level, text, program: request?.program ?? NO_PROGRAM, dropped });
 }

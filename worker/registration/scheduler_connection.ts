@@ -18,17 +18,16 @@ import { exponentialBackoff, retry } from "../../internal/async/retry.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { RegisterWorkerReply } from "../../protocol/messages/requests/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { CONSOLE_TOPIC, RESTART } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { RESTART } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { DespiteRestarts } from "../actors/actor_routes.ts";
 import type { WorkerDriver } from "../driver/worker_driver.ts";
 import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_commands.ts";
-import type { ConsoleLine } from "../executor/executor.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
+import { TaskOutputSender } from "./task_output_sender.ts";
 import type { WorkerInfoReporter } from "./worker_info_reporter.ts";
 
 const logger = getLogger("distributed.worker");
@@ -76,6 +75,8 @@ export interface SchedulerConnectionParts {
 
 /** A worker's connection to its scheduler, from the registration until the worker closes. */
 export class SchedulerConnection {
+  /** Sends the console output of tasks. */
+  readonly output: TaskOutputSender;
   readonly #worker: ConnectedWorker;
   readonly #parts: SchedulerConnectionParts;
   readonly #replaceProcess: (() => void) | undefined;
@@ -83,8 +84,6 @@ export class SchedulerConnection {
   #heartbeats: Heartbeats;
   /** Whether the scheduler has a journal, which this worker may rejoin. */
   #hasJournal = false;
-  /** Whether a client has subscribed to the console output of tasks. */
-  #isConsoleWanted = false;
   /** Whether the worker is registered, and so must unregister when it closes. */
   #isRegistered = false;
   /**
@@ -102,6 +101,7 @@ export class SchedulerConnection {
     this.#replaceProcess = isPython(comm.peerInfo) ? undefined : parts.replaceProcess;
     this.#stream = new SchedulerStream(comm, parts.platform.clock, parts.pool.liveness.beatMs(comm));
     this.#heartbeats = this.#newHeartbeats();
+    this.output = new TaskOutputSender(parts.platform.clock, (message) => this.#stream.send(message));
   }
 
   /** Asks the scheduler to move the results of these workers to others, and waits until it has. */
@@ -190,12 +190,6 @@ export class SchedulerConnection {
     });
   }
 
-  /** Forwards a line of a task's console output to the scheduler, if a client has subscribed. */
-  forwardConsole(line: ConsoleLine): void {
-    if (!this.#isConsoleWanted || this.#isClosing) return;
-    this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
-  }
-
   /**
    * Passes the scheduler's commands to the worker, until the connection is lost for good or the worker
    * closes.
@@ -211,7 +205,7 @@ export class SchedulerConnection {
         if (reason === RESTART) this.#restart();
         this.#worker.closeSoon();
       },
-      onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
+      onConsole: (isWanted) => this.output.isUnlimited = isWanted,
     });
     for (;;) {
       const { error } = await this.#stream.read(commands.receive);
@@ -255,7 +249,7 @@ export class SchedulerConnection {
     this.#heartbeats.stop();
     this.#stream.abort();
     this.#parts.pool.dropIdle(this.address);
-    this.#isConsoleWanted = false;
+    this.output.pause();
     try {
       const options = { signal: this.#parts.scope.signal, timeout, commOptions, platform, logger };
       await reachAgain(
@@ -297,6 +291,7 @@ export class SchedulerConnection {
     this.#isRegistered = true;
     this.#heartbeats = this.#newHeartbeats();
     this.#heartbeats.start(reply);
+    this.output.resume();
     this.#parts.scope.add(() => this.#worker.plugins.catchUp(reply["worker-plugins"] ?? {}));
   }
 
@@ -322,6 +317,8 @@ export class SchedulerConnection {
   /** Stops the heartbeats, and gives up rejoining, because the worker closes. */
   stop(): void {
     this.#isClosing = true;
+    this.output.flush();
+    this.output.pause();
     this.#heartbeats.stop();
   }
 

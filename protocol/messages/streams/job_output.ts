@@ -1,4 +1,4 @@
-/** Not in Dask: the message in which a worker sends console output of a job to the scheduler. */
+/** Not in Dask: the messages in which a worker sends a job's console output, and the bounds on that output. */
 
 import type { JobId } from "../monitoring/jobs.ts";
 import {
@@ -15,10 +15,29 @@ import {
 } from "../types/field_validators.ts";
 import type { ProgramId } from "../types/programs.ts";
 
+/** Maximum number of lines that are kept of one job. */
+export const OUTPUT_LINES_MAX = 10_000;
+/** Maximum number of characters that are kept of one job. */
+export const OUTPUT_CHARACTERS_MAX = 1_000_000;
+/** Maximum number of characters that are kept of one line. */
+export const LINE_CHARACTERS_MAX = 4000;
+
+/** Returns what a job's record keeps of a line. */
+export function keptText(text: string): string {
+  if (text.length <= LINE_CHARACTERS_MAX) return text;
+  // Copy the characters, because a slice would keep the whole string alive.
+  return [...text.slice(0, LINE_CHARACTERS_MAX - 1).toWellFormed(), "…"].join("");
+}
+
 /** Log level of console output. */
 export type LineLevel = "debug" | "info" | "warning" | "error";
 
 const LEVELS: readonly unknown[] = ["debug", "info", "warning", "error"] satisfies LineLevel[];
+
+/** Whether `value` is a {@linkcode LineLevel}. */
+export function isLineLevel(value: unknown): value is LineLevel {
+  return LEVELS.includes(value);
+}
 
 /** The output of one `console` call in a task, or one line from the program of a detached job. */
 export interface OutputLine {
@@ -75,12 +94,12 @@ export function parseProgramOutput(message: RawMessage): ProgramOutput {
 
 function checkLines(message: RawMessage): OutputLine[] {
   return checkArray(message, "lines").map((line) => {
-    if (!isRecord(line) || !LEVELS.includes(line["level"])) refuse(message, "lines", "a list of lines");
+    if (!isRecord(line) || !isLineLevel(line["level"])) refuse(message, "lines", "a list of lines");
     return {
       time: checkNumber(line, "time"),
       key: optionalKey(line, "key"),
       attempt: checkCount(line, "attempt"),
-      level: line["level"] as LineLevel,
+      level: line["level"],
       text: checkString(line, "text"),
     };
   });

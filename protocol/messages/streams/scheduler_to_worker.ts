@@ -221,13 +221,13 @@ export interface ProgramNotice<Op extends "program-joined" | "program-left"> {
 }
 
 /**
- * Not in Dask, scheduler → worker: turns forwarding of the tasks' console output on or off. While it is on,
- * the worker sends each line as an event of {@linkcode CONSOLE_TOPIC}.
+ * Not in Dask, scheduler → worker: whether a client subscribes to {@linkcode CONSOLE_TOPIC}. While one does,
+ * the worker lifts its rate limit on `task-output`.
  */
 export interface TellConsole {
   /** Operation name. */
   readonly op: "tell-console";
-  /** Whether to forward console output from now on. */
+  /** Whether to send all console output from now on. */
   readonly wanted: boolean;
 }
 

@@ -11,6 +11,8 @@ import {
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 import { MEMORY_RESTART_TOPIC } from "../../../protocol/messages/requests/nanny_operations.ts";
 import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
@@ -32,7 +34,7 @@ export class Topics implements Extension {
   readonly #log = new TopicLog();
   readonly #subscribers = new StringMap<string, Map<ClientState, Subscriber>>();
   readonly #subscriptions = new Map<ClientState, Set<string>>();
-  /** Workers that forward their tasks' console output, because a client subscribed to it. */
+  /** Workers that forward all of their tasks' console output, because a client subscribed to it. */
   readonly #forwarding = new Set<WorkerState>();
   /** Cleanup times for the topics of clients and workers that left, earliest first. */
   readonly #cleanups = new KeyTable<string, number>();
@@ -87,7 +89,7 @@ export class Topics implements Extension {
     "unsubscribe-topic": (m, cs, { topic }) => this.#unsubscribe(m, topic, cs),
   };
 
-  /** Asks a Deno worker to forward its tasks' console output. */
+  /** Asks a Deno worker to forward all of its tasks' console output. */
   #forwardConsole(m: SchedulerMachine, ws: WorkerState): void {
     if (ws.pool.runtime !== "deno" || this.#forwarding.has(ws)) return;
     this.#forwarding.add(ws);
@@ -97,6 +99,19 @@ export class Topics implements Extension {
   /** Enables console forwarding on a worker that joined after the subscription, before its first task. */
   taskPlaced(m: SchedulerMachine, _ts: TaskState, ws: WorkerState): void { // hot: per task
     if (this.#subscribers.size > 0 && this.#subscribers.has(CONSOLE_TOPIC)) this.#forwardConsole(m, ws);
+  }
+
+  /** Passes the console output of tasks on to its subscribers, if there are any. */
+  outputArrived(m: SchedulerMachine, { address }: WorkerState, message: TaskOutput | ProgramOutput): void {
+    if (message.op !== "task-output" || !this.#subscribers.has(CONSOLE_TOPIC)) return;
+    for (const [i, { key, attempt, level, text }] of message.lines.entries()) {
+      const source = { key: key === null ? "" : keyText(key), attempt, worker: address };
+      if (i === 0 && message.dropped > 0) {
+        const notice = `(${message.dropped} more lines of console output were dropped)`;
+        this.logEvent(m, [CONSOLE_TOPIC], { ...source, level: "warning", text: notice });
+      }
+      this.logEvent(m, [CONSOLE_TOPIC], { ...source, level, text });
+    }
   }
 
   /** Forgets a worker. */

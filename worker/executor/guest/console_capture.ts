@@ -1,7 +1,9 @@
-/** Redirects the console output of tasks to the worker's log, with a rate limit. */
+/** Redirects the console output of tasks to the worker, with a rate limit. */
 
 import { Console } from "node:console";
-import type { LineLevel } from "../executor.ts";
+import type { LineLevel } from "../../../protocol/messages/streams/job_output.ts";
+import type { ConsoleReport } from "../channel/messages.ts";
+import { LineRate, LINES_PER_SECOND, Tails } from "../output_limit.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
 
 /** Log level of each console method. All other methods log at `info`. */
@@ -12,29 +14,15 @@ const LEVELS: Readonly<Record<string, LineLevel>> = {
   trace: "error",
   warn: "warning",
 };
-/** Methods without state such as a counter. When their output would be dropped, the call is skipped. */
-const STATELESS: readonly string[] = ["log", "info", "debug", "warn", "error", "dir", "table", "trace"];
 /** Maximum number of characters forwarded per call. The log may truncate further. */
 const TEXT_MAX = 16_384;
-/** Maximum number of calls forwarded per second and level, so that an endless loop can't flood the worker. */
-const LINES_PER_SECOND = 1000;
-
-type Write = (level: LineLevel, text: string) => void;
 
 /** Replaces the methods of `console`. `write` gets the formatted text of each call. */
-export function captureConsole(write: Write): void {
+export function captureConsole(write: (level: LineLevel, text: string) => void): void {
   let level: LineLevel = "info";
-  const limits = {
-    debug: new Limit(write),
-    info: new Limit(write),
-    warning: new Limit(write),
-    error: new Limit(write),
-  };
   // The minimal stream that `Console` needs. Loading `node:stream` would take longer than this whole set-up.
   const stdout = {
-    write: (text: string) => {
-      if (limits[level].take()) write(level, cleanStack(text.replace(/\n$/, "").slice(0, TEXT_MAX)));
-    },
+    write: (text: string) => write(level, text.replace(/\n$/, "").slice(0, TEXT_MAX)),
     once: () => {},
     removeListener: () => {},
     listenerCount: () => 0,
@@ -44,47 +32,57 @@ export function captureConsole(write: Write): void {
   for (const name of Object.keys(console)) {
     const method = methods[name];
     if (typeof method !== "function") continue;
-    const isStateless = STATELESS.includes(name);
     Reflect.set(console, name, (...args: unknown[]) => {
       level = LEVELS[name] ?? "info";
-      if (isStateless && limits[level].dropIfFull()) return;
       return method.apply(inner, args);
     });
   }
 }
 
-/** A rate limit on lines per second. Logs when it starts to drop lines, and later how many it dropped. */
-class Limit {
-  readonly #write: Write;
-  #second = 0;
-  #taken = 0;
-  #refused = 0;
+/**
+ * Limits the lines that a thread reports, for each level. Beyond the limit, the last lines of each task still
+ * reach its job, but not the worker's log, which says how many lines it lacks.
+ */
+export class ConsoleLimit {
+  readonly #post: (report: ConsoleReport) => void;
+  readonly #levels = { debug: limit(), info: limit(), warning: limit(), error: limit() };
+  readonly #tails = new Tails<number, { readonly level: LineLevel; readonly text: string }>();
 
-  constructor(write: Write) {
-    this.#write = write;
+  constructor(post: (report: ConsoleReport) => void) {
+    this.#post = post;
   }
 
-  /** Counts a line as written and returns true, unless the limit is reached. */
-  take(): boolean {
-    if (this.dropIfFull()) return false;
-    this.#taken++;
-    return true;
-  }
-
-  /** Counts a line as dropped and returns true if the limit is reached. */
-  dropIfFull(): boolean {
-    const second = Math.floor(performance.now() / 1000);
-    if (second !== this.#second) {
-      if (this.#refused > 0) {
-        this.#write("warning", `(${this.#refused} more lines of console output were dropped)`);
+  /** Reports, or holds back, a line of the task in `slot`. */
+  write(level: LineLevel, text: string, slot: number): void {
+    const own = this.#levels[level];
+    if (!own.rate.admits(performance.now())) {
+      if (own.unlogged++ === 0) {
+        this.#note(`(console output beyond ${LINES_PER_SECOND} lines per second is dropped)`, slot);
       }
-      this.#second = second;
-      this.#taken = this.#refused = 0;
+      return this.#tails.add(slot, { level, text });
     }
-    if (this.#taken < LINES_PER_SECOND) return false;
-    if (this.#refused++ === 0) {
-      this.#write("warning", `(console output beyond ${LINES_PER_SECOND} lines per second is dropped)`);
-    }
-    return true;
+    if (own.unlogged > 0) this.#note(`(${own.unlogged} more lines of console output were dropped)`, slot);
+    own.unlogged = 0;
+    this.flush();
+    this.#post({ op: "log", level, text: cleanStack(text), slot });
   }
+
+  /** Reports the lines that were held back. This must precede the outcomes, which free the tasks' slots. */
+  flush(): void { // hot: per batch
+    if (this.#tails.isEmpty) return;
+    for (const [slot, tail] of this.#tails.take()) {
+      for (const [i, { level, text }] of tail.lines.entries()) {
+        const dropped = i === 0 ? tail.dropped : 0;
+        this.#post({ op: "log", level, text: cleanStack(text), slot, only: "job", dropped });
+      }
+    }
+  }
+
+  #note(text: string, slot: number): void {
+    this.#post({ op: "log", level: "warning", text, slot, only: "log" });
+  }
+}
+
+function limit(): { readonly rate: LineRate; unlogged: number } {
+  return { rate: new LineRate(), unlogged: 0 };
 }

@@ -12,7 +12,7 @@ import { cleanStacksBy } from "../../../protocol/values/clone/encode.ts";
 import { THREAD } from "./actors/actor_host.ts";
 import { Builtins } from "./guards/builtins.ts";
 import { keepContextOfTimeouts, trackTimerErrors } from "../../../internal/async/timer_errors.ts";
-import { captureConsole } from "./console_capture.ts";
+import { captureConsole, ConsoleLimit } from "./console_capture.ts";
 import { announceTasks } from "../current_task.ts";
 import { hostFusedRuns } from "./functions/fused_function.ts";
 import { CallSender } from "../channel/actor_calls.ts";
@@ -126,7 +126,8 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     if (!isAwaiting) globals.stopWatching();
     onAwait(isAwaiting);
   };
-  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals };
+  const output = new ConsoleLimit(post);
+  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals, output };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   findProgramBy(() => loop.program);
   findTaskContextBy(() => loop.tasks.origin() !== undefined);
@@ -149,7 +150,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     secede: () => loop.secede(loop.tasks.caller()),
     noteClient: () => noteClient(loop.tasks),
   });
-  captureConsole((level, text) => post({ op: "log", level, text, slot: loop.tasks.slot }));
+  captureConsole((level, text) => output.write(level, text, loop.tasks.slot));
 
   const throwerOf = trackTimerErrors(loop.tasks.origin);
   keepContextOfTimeouts();

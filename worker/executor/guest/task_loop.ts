@@ -93,6 +93,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly builtins: Builtins;
   /** Keeps each program's replaced globals from the others. */
   readonly globals: ReplacedGlobals;
+  /** Holds back console output, which must be reported before the outcomes. */
+  readonly output: { flush(): void };
 }
 
 /**
@@ -185,6 +187,7 @@ export class TaskLoop<Large> {
   flush(): void {
     if (this.#flushTimer !== undefined) clearTimeout(this.#flushTimer);
     this.#flushTimer = undefined;
+    this.#parts.output.flush();
     if (this.#outcomes.size === 0) return;
     this.#parts.post(this.#outcomes.take());
   }

@@ -9,7 +9,8 @@ import {
   isRecord,
 } from "../../../protocol/messages/types/field_validators.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
-import type { LineLevel, ProcessUsage } from "../executor.ts";
+import { isLineLevel } from "../../../protocol/messages/streams/job_output.ts";
+import type { ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
@@ -177,9 +178,13 @@ function taskReport(
     case "calls-dropped":
       check(isInteger(id));
       return { op, id };
-    case "log":
-      check(isString(text) && isLevel(level) && typeof slot === "number");
-      return { op, text, level, slot };
+    case "log": {
+      check(isString(text) && isLineLevel(level) && typeof slot === "number");
+      const { only, dropped = 0 } = record;
+      if (only === undefined) return { op, text, level, slot };
+      check((only === "log" || only === "job") && isInteger(dropped) && dropped >= 0 && dropped < 2 ** 32);
+      return { op, text, level, slot, only, dropped };
+    }
     case "stray":
       check(isString(text));
       return { op, text };
@@ -271,12 +276,6 @@ const TEXT_MAX = 2 ** 20;
 
 function isString(value: unknown): value is string {
   return typeof value === "string" && value.length <= TEXT_MAX;
-}
-
-const LEVELS: readonly unknown[] = ["debug", "info", "warning", "error"];
-
-function isLevel(level: unknown): level is LineLevel {
-  return LEVELS.includes(level);
 }
 
 function check(isRight: boolean): asserts isRight {

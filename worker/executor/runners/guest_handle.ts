@@ -101,7 +101,7 @@ export abstract class GuestHandle<Large> {
     }
     const task = this.runner.inSlot(report.slot);
     if (report.op === "log") {
-      logFromTask(report.level, report.text, task?.request, this.#options.onConsole);
+      logFromTask(report, task?.request, this.#options.onConsole);
     } else if (report.op === "exit") {
       this.#hasAnnouncedExit = true;
       this.culprit ??= task;

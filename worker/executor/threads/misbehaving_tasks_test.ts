@@ -293,18 +293,19 @@ Deno.test("ThreadExecutor bounds what a task prints", async () => {
   assertMatch(await log.line(/more lines/), /WARNING - .*\(\d+ more lines of console output were dropped\)/);
 });
 
-Deno.test("ThreadExecutor still logs an error after a flood of lines, and formats no dropped line", async () => {
+Deno.test("ThreadExecutor passes on the last lines of a flood with an exact count, and still logs an error", async () => {
   using log = new LogWatch();
-  await using harness = await Harness.start();
+  const lines: { readonly text: string; readonly dropped: number }[] = [];
+  await using harness = await Harness.start({ onConsole: (line) => lines.push(line) });
   const print = () => {
-    let formatted = 0;
-    const line = { [Symbol.for("nodejs.util.inspect.custom")]: () => String(++formatted) };
-    let calls = 0;
-    for (; calls === formatted && calls < 100_000; calls++) console.log(line);
+    for (let i = 0; i < 20_000; i++) console.log(i);
     console.error("fatal");
-    return calls - formatted;
+    for (let i = 0; i < 5000; i++) console.log("after", i);
   };
-  assertEquals(await harness.run(print, []), 1);
+  await harness.run(print, []);
+  assertEquals(lines.reduce((count, { dropped }) => count + 1 + dropped, 0), 25_001);
+  const texts = lines.map(({ text }) => text);
+  assertEquals([texts[texts.indexOf("fatal") - 1], texts.at(-1)], ["19999", "after 4999"]);
   await log.line(/WARNING - .*is dropped/);
   await log.line(/ERROR - .*fatal/);
 });
