@@ -158,6 +158,7 @@ export class SchedulerConnection {
     const reply = await this.#stream.register(this.#parts.info().registration(), this.#parts.pool, signal);
     this.#isRegistered = true;
     this.#hasJournal = reply.journal === true;
+    this.output.resume();
     return reply;
   }
 

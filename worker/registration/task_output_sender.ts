@@ -14,7 +14,7 @@ const HOLD_MS = 1000;
 /** Number of lines that are held for each program while the scheduler is away. */
 const OUTAGE_LINES = 1000;
 
-/** The output of one worker's tasks. */
+/** The output of one worker's tasks. It starts paused, because the worker is not yet registered. */
 export class TaskOutputSender {
   /** Whether a client has subscribed to the output, which lifts the limit. */
   isUnlimited = false;
@@ -22,7 +22,7 @@ export class TaskOutputSender {
   readonly #send: (message: TaskOutput) => void;
   readonly #rate = new LineRate();
   readonly #tails = new Tails<ProgramId, OutputLine>();
-  #isPaused = false;
+  #isPaused = true;
   #cancelTimer: (() => void) | undefined;
 
   constructor(clock: Clock, send: (message: TaskOutput) => void) {
