@@ -43,6 +43,8 @@ import { validate } from "./validate.ts";
 const NONE: readonly never[] = [];
 
 const RESTARTED = "the cluster was restarted";
+const UNCOMMITTED = "the scheduler restarted while it could not write its journal, and has no record of " +
+  "results that this program has read. Tasks that run again could contradict them, so submit the work again";
 const MISSED = "it was cancelled while the client was disconnected from the scheduler";
 
 /** Options of the client's state machine. */
@@ -120,6 +122,8 @@ export class ClientState {
   #durable = 0;
   /** Why the scheduler's last commit failed, if it did. */
   #commitFailure: string | undefined = undefined;
+  /** The results that were reported since commits began to fail, and the epoch of their scheduler. */
+  #uncommitted: { readonly epoch: number; readonly records: Set<KeyRecord> } | undefined = undefined;
   /** Unacknowledged messages, which are sent again after a reconnect. */
   readonly #sent = new ResendBuffer();
   /** Whether the connection broke, and the client has not reconnected yet. */
@@ -241,6 +245,12 @@ export class ClientState {
         return this.#acknowledge(stimulus.number);
       case "durable":
         return this.#noteDurable(stimulus);
+      case "uncommitted": {
+        const record = this.#reported(stimulus.key);
+        const { records } = this.#uncommitted ??= { epoch: stimulus.epoch, records: new Set() };
+        if (record !== undefined) records.add(record);
+        return;
+      }
       case "key-in-memory":
         return this.#keyInMemory(stimulus);
       case "task-erred": {
@@ -332,10 +342,30 @@ export class ClientState {
     this.#notify(this.#cancellations.confirm(number));
   }
 
-  #noteDurable({ number, failure }: Durable): void {
+  #noteDurable({ number, failure, epoch }: Durable): void {
+    if (epoch !== undefined) this.#checkUncommitted(epoch);
+    else if (failure === undefined) this.#uncommitted = undefined;
     this.#durable = Math.max(this.#durable, number);
     this.#commitFailure = failure;
     if (failure === undefined) this.#sent.acknowledge(number + 1);
+  }
+
+  /**
+   * After a restart, gives up the results that the journal never got. If the program has read one, any task
+   * without a committed result may share an input with it, and is cancelled.
+   */
+  #checkUncommitted(epoch: number): void {
+    if (this.#uncommitted === undefined || this.#uncommitted.epoch === epoch) return;
+    const { records } = this.#uncommitted;
+    this.#uncommitted = undefined;
+    this.#discards++;
+    const isAnyRead = records.values().some(({ isRead }) => isRead);
+    for (const record of [...this.#keys.values()]) {
+      if (isAnyRead && (records.has(record) || !record.ended)) {
+        this.#notify(this.#drop(record, UNCOMMITTED, false));
+        this.#outbox.releaseKey(record.key);
+      } else if (records.has(record)) this.#changing(record)?.restart();
+    }
   }
 
   #flush(): void {

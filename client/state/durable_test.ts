@@ -81,3 +81,37 @@ Deno.test("ClientState makes a finished task pending again if the restart has lo
   client.do({ op: "still-wanted", status: "finished", keys: ["kept" as Key] }, { op: "resumed" });
   assertEquals(tasks.map(({ status }) => status), ["finished", "pending"]);
 });
+
+/** Returns a client with the tasks `saved`, `unsaved` and `pending`, while the commits of epoch 1 fail. */
+function whileCommitsFail(isRead: boolean) {
+  const client = new JournaledClient();
+  const tasks = ["saved", "unsaved", "pending"].map((key) => client.submit(key));
+  client.do({ op: "heard", number: 3 }, { op: "durable", number: 3 });
+  client.do({ op: "key-in-memory", key: "saved" as Key, workers: [WORKER] });
+  client.do({ op: "uncommitted", key: "unsaved" as Key, epoch: 1 });
+  client.do({ op: "key-in-memory", key: "unsaved" as Key, workers: [WORKER], result: new Uint8Array([1]) });
+  const keyRefs = tasks.slice(0, isRead ? 2 : 1);
+  client.do({ op: "begin-read", keyRefs }, { op: "end-read", keyRefs, isRead: true });
+  const statusesIn = (epoch: number) => {
+    client.reconnect(3);
+    client.do({ op: "durable", number: 3, epoch });
+    return tasks.map(({ status }) => status);
+  };
+  return { client, statusesIn };
+}
+
+Deno.test("ClientState cancels what could contradict an uncommitted result that the program has read", () => {
+  const { statusesIn } = whileCommitsFail(true);
+  assertEquals(statusesIn(1), ["finished", "finished", "pending"]); // only the connection broke
+  assertEquals(statusesIn(2), ["finished", "cancelled", "cancelled"]);
+});
+
+Deno.test("ClientState only drops an uncommitted result that the program has not read", () => {
+  assertEquals(whileCommitsFail(false).statusesIn(2), ["finished", "pending", "pending"]);
+});
+
+Deno.test("ClientState keeps its results across a restart once a commit has succeeded", () => {
+  const { client, statusesIn } = whileCommitsFail(true);
+  client.do({ op: "durable", number: 3 });
+  assertEquals(statusesIn(2), ["finished", "finished", "pending"]);
+});

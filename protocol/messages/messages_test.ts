@@ -119,6 +119,7 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "task-erred": { key: KEY },
   "lost-data": { key: KEY },
   "key-finished": { key: KEY },
+  "uncommitted": { key: KEY, epoch: NUMBER },
   "check-reads": { run_id: NUMBER, keys: KEYS },
   "task-retried": { key: KEY },
   "cancelled-keys": { keys: KEYS, reason: UNREAD, msg: UNREAD },

@@ -1,13 +1,19 @@
 /** Orders of events around a restart that random runs with a journal meet only rarely. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Session } from "../../client/session/session.ts";
 import { Queue, Variable } from "../../client/shared/variable_and_queue.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { ScriptedRestarts } from "../support/simulation/scripted_restarts.ts";
 import { runSimulation } from "../support/simulation/simulation.ts";
-import { PYTHON_FUNCTION, unpackValue, versionArguments } from "../support/simulation/workload.ts";
+import {
+  bodyOf,
+  NO_ARGUMENTS,
+  PYTHON_FUNCTION,
+  unpackValue,
+  versionArguments,
+} from "../support/simulation/workload.ts";
 import type { KeyState } from "../../client/state/key_state.ts";
 import { REJOIN_SECONDS } from "../../scheduler/state/features/journal/absent_workers.ts";
 
@@ -93,6 +99,25 @@ Deno.test("Queue gives an item to one client, if the disk fills up before its ac
   await waits.during(scheduler.restart());
   taken.push(await waits.during(theirs.get()));
   assertEquals(taken, [7]);
+});
+
+Deno.test("A Future keeps its value or fails, if the scheduler dies while its disk is full", async () => {
+  using cluster = await ScriptedRestarts.start();
+  const { scheduler, catalogue, disk, waits } = cluster;
+  const worker = await cluster.addWorker();
+  const session = await waits.during(cluster.open());
+  const { key, hash } = catalogue.makeImpure("random", []);
+  disk.fill(5);
+  const state = session.tasks.submit({ hash, body: bodyOf(hash) }, [key, NO_ARGUMENTS, []], {});
+  await waits.during(session.tasks.fetch([state], undefined));
+  scheduler.crash(false);
+  worker.crash(false);
+  await waits.pass(6);
+  await waits.during(scheduler.restart());
+  await cluster.addWorker();
+  await waits.pass(REJOIN_SECONDS + 5);
+  assertEquals(state.status, "cancelled");
+  assertMatch(String(state.reason), /restarted while it could not write its journal/);
 });
 
 Deno.test("Client submits a task during an outage, although it has just asked for the unknown key", async () => {

@@ -6,8 +6,8 @@ import type { Key } from "../types/field_validators.ts";
 export type JobId = string & { readonly __brand: "JobId" };
 
 /**
- * The state of a job. It has `failed` if it ended with failed tasks or with an error code, and is `lost` if it
- * never closed. Only `running` changes.
+ * The state of a job. It has `failed` if it ended with failed tasks or with an error code, and is `lost` if
+ * it never closed. Only `running` changes.
  */
 export type JobState = "running" | "finished" | "failed" | "cancelled" | "lost";
 

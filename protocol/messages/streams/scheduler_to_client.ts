@@ -52,6 +52,21 @@ export interface Durable {
   readonly number: number;
   /** If present, the messages were handled, but could not be committed, for this reason. */
   readonly failure?: string;
+  /** Only in the answer to a reconnect, which ends no commit: {@linkcode Uncommitted.epoch}. */
+  readonly epoch?: number;
+}
+
+/**
+ * Scheduler → client, not in Dask: the journal can't be written, so a restart could change the result that is
+ * reported next. That holds until a commit has succeeded.
+ */
+export interface Uncommitted {
+  /** Operation name. */
+  readonly op: "uncommitted";
+  /** Key of the task. */
+  readonly key: Key;
+  /** A number that changes with each restart of the scheduler. */
+  readonly epoch: number;
 }
 
 /** Scheduler → client: the task's result is in the memory of a worker. */
@@ -219,7 +234,17 @@ function parseHeard(message: RawMessage): Heard {
 
 function parseDurable(message: RawMessage): Durable {
   const failure = optional(message, "failure", isString);
-  return { op: "durable", number: checkNumber(message, "number"), ...failure !== undefined && { failure } };
+  return {
+    op: "durable",
+    number: checkNumber(message, "number"),
+    ...failure !== undefined && { failure },
+    ...message["epoch"] !== undefined && { epoch: checkNumber(message, "epoch") },
+  };
+}
+
+function parseUncommitted(message: RawMessage): Uncommitted {
+  checkNumber(message, "epoch");
+  return aboutKey<Uncommitted>(message);
 }
 
 function parseAdjustHeartbeat(message: RawMessage): AdjustHeartbeatInterval {
@@ -237,6 +262,7 @@ export interface RestartReport {
 export const CLIENT_REPORTS = named({
   "heard": { access: THE_SCHEDULER, parse: parseHeard },
   "durable": { access: THE_SCHEDULER, parse: parseDurable },
+  "uncommitted": { access: THE_SCHEDULER, parse: parseUncommitted },
   "key-in-memory": { access: THE_SCHEDULER, parse: parseKeyInMemory },
   "task-erred": {
     access: THE_SCHEDULER,

@@ -149,9 +149,21 @@ export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory 
  */
 export function reportResult(m: SchedulerMachine, ts: TaskState, result?: Uint8Array): void { // hot: per task
   const { journal } = m;
-  const mayChange = ts.checksum !== null || ts.dependencies.size > 0;
-  if (journal !== null && mayChange && journal.refusal === undefined) journal.reportLater(ts, result);
+  if (journal !== null && mayChange(ts)) journal.reportLater(ts, result);
   else if (ts.whoWants.size > 0) reportToWanters(m, ts, inMemoryReport(ts, result));
+}
+
+/** Whether another run of the task, or of its inputs, could give another result. */
+function mayChange(ts: TaskState): boolean { // hot: per task
+  return ts.checksum !== null || ts.dependencies.size > 0;
+}
+
+/** While commits fail, warns a client ahead of the report of a result that a restart could change. */
+export function markIfUncommitted(m: SchedulerMachine, ts: TaskState, cs: ClientState): void { // hot: per task
+  const { journal } = m;
+  if (journal?.refusal === undefined || cs.session?.isJournaled !== true || !mayChange(ts)) return;
+  m.outbox.sendToClient(cs, { op: "uncommitted", key: ts.key, epoch: journal.epoch });
+  journal.clientChanged(cs); // the client must learn of the next commit that succeeds
 }
 
 /** Returns the report that a task failed (`task-erred`). */
@@ -185,6 +197,7 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
     if (m.journal?.isReportedLater(ts) === true) return;
+    markIfUncommitted(m, ts, cs);
     const report = inMemoryReport(ts);
     // Reorder the holders only for ordinary results. An actor lives on its first holder, which must stay
     // first.

@@ -14,6 +14,8 @@ import type { WorkerState } from "./worker_state.ts";
 export interface Journal {
   /** Why new work is refused, while commits fail; otherwise undefined. */
   readonly refusal: string | undefined;
+  /** A number that changes with each restart of the scheduler. */
+  readonly epoch: number;
 
   /** Stores a fact with the next commit, or deletes it if `value` is null. The value must not change. */
   record<Kind extends FactKind>(kind: Kind, id: FactId<Kind>, value: FactValue<Kind> | null): void;

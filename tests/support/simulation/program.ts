@@ -558,6 +558,7 @@ export class Program {
     const { forced, scattered, unmade, journal } = this.#setting;
     if (journal !== undefined && journal.disk.failedAt > -Infinity) {
       if (REFUSALS.some((text) => state.reason?.includes(text))) return true;
+      if (journal.wasBehind && state.reason?.includes("while it could not write its journal")) return true;
     }
     // As in Dask, one lost input cancels the whole graph of a client of Python's.
     const isGraphLost = state.reason === "lost dependencies";

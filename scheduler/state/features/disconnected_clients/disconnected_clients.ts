@@ -94,7 +94,9 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
     cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
     m.answer(ask, { op: "resume-client", lastHandled: cs.lastComplete });
     m.emit({ event: "client-reconnected", client });
-    if (session.isJournaled === true) m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable });
+    if (session.isJournaled === true && m.journal !== null) {
+      m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable, epoch: m.journal.epoch });
+    }
     sendWantedKeys(m, cs);
     this.#changedResults.askAgain(cs);
   }

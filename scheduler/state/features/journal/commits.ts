@@ -8,14 +8,15 @@
  * 2. A worker keeps a result for as long as the journal lists it.
  * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
  *    holds under a listed key is the listed result.
- * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit.
+ * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit. While
+ *    commits fail, such a value is marked as `uncommitted` instead, and the client notices the restart.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
  */
 
 import { assert } from "../../../../internal/assert.ts";
 import { StringMap, StringSet } from "../../../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
-import { inMemoryReport, reportToWanters } from "../../dispatch/task_messages.ts";
+import { inMemoryReport, markIfUncommitted, reportToWanters } from "../../dispatch/task_messages.ts";
 import { freeResult } from "../../dispatch/worker_accounting.ts";
 import type { ClientState } from "../../model/client_state.ts";
 import type { Journal } from "../../model/journal.ts";
@@ -64,6 +65,7 @@ export class Commits implements Journal {
   readonly gate: CommandGate = new CommandGate();
   /** Whether new tasks come from the journal itself. */
   isRestoring = false;
+  readonly epoch: number;
 
   readonly #m: JournaledMachine;
   readonly #id: string;
@@ -79,6 +81,7 @@ export class Commits implements Journal {
   constructor(m: JournaledMachine, id: string) {
     this.#m = m;
     this.#id = id;
+    this.epoch = m.now;
     this.#pages = new TaskPages(m);
     this.requests = new RepeatedRequests(m, this);
   }
@@ -229,9 +232,9 @@ export class Commits implements Journal {
 
     for (const { ts, workers } of commit.frees.values()) this.#free(ts, workers);
     for (const [ts, result] of commit.values) {
-      if (ts.state === State.MEMORY && ts.whoWants.size > 0) {
-        reportToWanters(m, ts, inMemoryReport(ts, result));
-      }
+      if (ts.state !== State.MEMORY || ts.whoWants.size === 0) continue;
+      for (const cs of ts.whoWants.list) markIfUncommitted(m, ts, cs);
+      reportToWanters(m, ts, inMemoryReport(ts, result));
     }
     for (const [cs, number] of commit.clients) {
       if (cs.hasLeft) continue;
