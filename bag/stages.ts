@@ -5,9 +5,11 @@
 
 import type { Future } from "../client/futures/future.ts";
 import { type Delayed, delayed } from "../client/graph/delayed.ts";
+import { joinLabels } from "../client/functions/function_labels.ts";
+import { labelOfValue } from "../client/functions/function_source.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
 import type { Job } from "./job.ts";
-import { taskFunction } from "./task_functions.ts";
+import { labelled, taskFunction } from "./task_functions.ts";
 import type { Aggregate, End, Keying, Output, Pack, Partition, Piece, Start, Step } from "./tasks/pass.ts";
 
 /** A piece, or the task or Future that gives it. */
@@ -94,6 +96,7 @@ export function passFunction<R>(
 ): PassFunction<R> {
   const run = taskFunction("runPass", {
     name: `${first}_${name}`,
+    label: joinLabels([first, ...steps.map((step) => "fn" in step ? labelOfValue(step.fn) : "join"), name]),
     shared: { start, steps, end },
     options: { ...job.passOptions, ...isPure === false && { pure: false }, ...options },
   });
@@ -138,6 +141,7 @@ export async function repartitioned(job: Job, given: Stage, count: number): Prom
   else {
     const slice = passFunction<Piece[]>(job, stage, "repartition", { kind: "slices" });
     const bounds = boundsOf(0, count, length);
+    const pick = piecePicker();
     runs = stage.partitions.flatMap((partition, index) => {
       const slices = widthAt(bounds, index);
       const pieces = slice({ ...partition, slices } as Partition<LaterPiece>, index);
@@ -164,6 +168,7 @@ export function shuffled(
   count: number,
 ): LaterPiece[][] {
   const regroup = taskFunction("regroup", { name: "shuffle", shared: undefined, options: MOVING });
+  const pick = piecePicker();
   const { length } = stage.partitions;
   const rounds = Math.max(1, roundsFor(length), roundsFor(count));
   const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
@@ -188,9 +193,14 @@ export function shuffled(
 }
 
 /** Sent as source with a numeric index, so that workers don't copy the other pieces (`docs/tuning.md`). */
-const pick = delayed(function takePiece(pieces: Piece[], index: number) {
+function takePiece(pieces: Piece[], index: number) {
   return pieces[+index] as Piece;
-}, MOVING);
+}
+
+/** Returns the delayed `takePiece`, whose tasks are shown as a part of the shuffle. */
+function piecePicker(): (pieces: Delayed<Piece[]>, index: number) => Delayed<Piece> {
+  return delayed(labelled(takePiece, "shuffle"), MOVING);
+}
 
 /** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */
 function roundsFor(count: number): number {

@@ -18,8 +18,10 @@ type Tasks = typeof tasks;
 
 /** What {@linkcode taskFunction} needs besides the function. */
 export interface TaskGroup<Shared> {
-  /** Prefix of the tasks' keys, which progress bars and the dashboard show. */
+  /** Prefix of the tasks' keys. */
   readonly name: string;
+  /** What progress bars and the dashboard show. Default: `name`. */
+  readonly label?: string;
   /** The function's first argument. */
   readonly shared: Shared;
   readonly options?: TaskOptions;
@@ -28,12 +30,18 @@ export interface TaskGroup<Shared> {
 /** Returns a function whose calls are delayed calls of an export of `tasks/tasks.ts`. */
 export function taskFunction<Name extends keyof Tasks>(
   exported: Name,
-  { name, shared, options }: TaskGroup<Parameters<Tasks[Name]>[0]>,
+  { name, label = name, shared, options }: TaskGroup<Parameters<Tasks[Name]>[0]>,
 ): (input: Later<Parameters<Tasks[Name]>[1]>) => Delayed<Awaited<ReturnType<Tasks[Name]>>> {
   const body = encodeMsgpack({ kind: "bag", name: exported, export: exported, version: VERSION });
   const run = placeholderFor({ hash: bodyHash(body), body, name: exported }) as (...args: unknown[]) => never;
   const call = Object.defineProperty((input: unknown) => run(shared, input), "name", { value: name });
-  // A placeholder, so that the values are serialized once, and not for each task.
-  const fixed: AnyFunction = placeholderFor(ownBody(closure({ run, shared }, call), taskFunction));
-  return delayed(fixed as typeof call, options);
+  return delayed(labelled(closure({ run, shared }, call), label), options);
+}
+
+/**
+ * Returns a placeholder for `fn` that is shown as `label`. Its values are serialized now, and not per task.
+ */
+export function labelled<F extends AnyFunction>(fn: F, label: string): F {
+  const body = ownBody(fn, labelled);
+  return placeholderFor({ ...body, labels: [[body.name, label]] }) as F;
 }

@@ -7,6 +7,7 @@ import type { CachedBody, GraphRow } from "../../protocol/messages/functions/cac
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "../functions/body_hash.ts";
+import { joinLabels, labelOf } from "../functions/function_labels.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 
@@ -27,10 +28,25 @@ export interface CachedTask {
   readonly scope: string;
 }
 
-/** Serializes a wrapper. Workers show `name` in logs and profiles. */
-export function wrapperOf(name: string, fields: CachedBody): FunctionBody {
-  const body = encodeMsgpack({ kind: "cached", name, ...fields });
-  return { hash: bodyHash(body), body };
+/** Serializes a wrapper of `functions`. Workers show `name` in logs and profiles. */
+export function wrapperOf(
+  name: string,
+  functions: readonly NamedFunctionBody[],
+  { folder, ...fields }: Omit<CachedBody, "bodies">,
+): FunctionBody {
+  const body = encodeMsgpack({
+    kind: "cached",
+    name,
+    folder,
+    bodies: functions.map(({ body }) => body),
+    ...fields,
+  });
+  const byName = Map.groupBy(functions.filter(({ labels }) => labels !== undefined), ({ name }) => name);
+  const labels = Array.from(
+    byName,
+    ([name, same]) => [name, joinLabels([...new Set(same.map(labelOf))], ", ")] as const,
+  );
+  return { hash: bodyHash(body), body, labels: labels.length > 0 ? labels : undefined };
 }
 
 /** The latest wrapper of each function. */
@@ -43,7 +59,7 @@ const wrappers = new WeakMap<
 export function cachedTask(folder: string, fn: NamedFunctionBody, contentKey: Key): CachedTask {
   let known = wrappers.get(fn);
   if (known?.folder !== folder) {
-    known = { folder, wrapper: wrapperOf(fn.name, { folder, bodies: [fn.body], rows: [], skipped: "" }) };
+    known = { folder, wrapper: wrapperOf(fn.name, [fn], { folder, rows: [], skipped: "" }) };
     wrappers.set(fn, known);
   }
   return {

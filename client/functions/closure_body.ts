@@ -159,7 +159,8 @@ class Links {
       largest,
     });
     const inputs = this.#inputs.length > 0 ? this.#inputs : undefined;
-    return { hash: bodyHash(body), body, name, code: this.#plan?.code, inputs, isAutomatic, largest };
+    const code = this.#plan?.code;
+    return { hash: bodyHash(body), body, name, labels: code?.labels, code, inputs, isAutomatic, largest };
   }
 
   #encode(value: object, name: string): Uint8Array[] {

@@ -9,8 +9,9 @@ import { type Later, shareSite } from "./program/call_sites.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
-import { bodies, placeholderFor } from "./known_bodies.ts";
-import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
+import { inlineLabel, labelOf, NAMELESS } from "./function_labels.ts";
+import { bodies, closures, placeholderFor } from "./known_bodies.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody, nameOf, textOf } from "./source_body.ts";
 
 export { type AnyFunction, FunctionSourceError, type NamedFunctionBody };
 
@@ -85,6 +86,14 @@ export function fixedValue(fn: AnyFunction, entry: AnyFunction): AnyFunction {
   if (plan.captures === undefined) return fn;
   const body = closureBody(fn, plan, capture);
   return body.isAutomatic === true ? placeholderFor(body) : fn;
+}
+
+/** Returns the name under which a function from {@linkcode fixedValue} is shown. */
+export function labelOfValue(fn: AnyFunction): string {
+  const [marked, known] = [closures.get(fn), bodies.get(fn)];
+  if (marked !== undefined) return labelOfValue(marked.fn);
+  if (typeof known === "object") return labelOf(known);
+  return nameOf(fn) === NAMELESS ? inlineLabel(textOf(fn), labelOfValue) : nameOf(fn);
 }
 
 /**

@@ -6,6 +6,7 @@
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
+import { joinLabels, labelOf } from "./function_labels.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 import { registerBody } from "./known_bodies.ts";
 
@@ -22,7 +23,7 @@ export function fusedPlaceholder(steps: readonly NamedFunctionBody[]): () => nev
   const fn = (): never => {
     throw new TypeError("Only a worker can call a fused function");
   };
-  registerBody(fn, { hash: bodyHash(body), body, name });
+  registerBody(fn, { hash: bodyHash(body), body, name, labels: [[name, joinLabels(steps.map(labelOf))]] });
   return fn;
 }
 

@@ -10,6 +10,7 @@ import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
+import { inlineLabel, NAMELESS } from "./function_labels.ts";
 import { refuse } from "./function_refusals.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";
@@ -38,9 +39,6 @@ export interface NamedFunctionBody extends FunctionBody, SourceAnalysis {
   /** The outer variable that seems to have the most data, if the values are large. */
   readonly largest?: string | undefined;
 }
-
-/** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
-const NAMELESS = "lambda";
 
 /** Cache of bodies by name and source: a function literal in a loop is a new object in each iteration. */
 const bodiesByText = new Map<string, NamedFunctionBody>();
@@ -164,6 +162,7 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
     hash: bodyHash(body),
     body,
     name,
+    labels: name === NAMELESS ? [[name, inlineLabel(text, options.entry)]] : undefined,
     text,
     before: before.length + open.length,
     imports: imports.length > 0 ? imports : undefined,

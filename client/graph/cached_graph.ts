@@ -3,6 +3,7 @@
  * each task can find out on its worker whether it may be skipped.
  */
 
+import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { CACHED_GRAPH } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
@@ -57,7 +58,7 @@ export function cachedGraph(
     scopedToken(JSON.stringify(rows), JSON.stringify([folder, ...graph.byKey.keys()]))
   }`;
   const nonce = host.platform.ids.token();
-  const wrapper = wrapperOf(CACHED_GRAPH, { folder, bodies: graph.bodies, rows, skipped, nonce });
+  const wrapper = wrapperOf(CACHED_GRAPH, graph.bodies, { folder, rows, skipped, nonce });
   const tasks = new Map(
     Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
       const scope = dependents !== null ? skipped : isStored ? folder : "";
@@ -71,7 +72,7 @@ export function cachedGraph(
 class Rows {
   readonly byKey = new Map<Key, Row>();
   readonly byTask = new Map<Delayed<unknown>, Row>();
-  readonly bodies: Uint8Array[] = [];
+  readonly bodies: NamedFunctionBody[] = [];
   /** Keys of the Futures that the rows take. */
   readonly inputs = new Set<Key>();
   /** Positions in `bodies`, by hash. */
@@ -94,7 +95,7 @@ class Rows {
       for (const { handle } of handles) this.require(handle);
       return;
     }
-    if (!this.#functions.has(body.hash)) this.#functions.set(body.hash, this.bodies.push(body.body) - 1);
+    if (!this.#functions.has(body.hash)) this.#functions.set(body.hash, this.bodies.push(body) - 1);
     const fn = this.#functions.get(body.hash) as number;
     const row = this.byKey.get(contentKey) ??
       { index: this.byKey.size, contentKey, fn, isStored: false, dependents: new Set() };

@@ -111,7 +111,7 @@ export class Outbox {
       graph && graph === this.#messages.at(-1),
       "A task is added to a graph that is not the last message in the outbox",
     );
-    if (!hasBody) graph.functions.push([fn.hash, fn.body]);
+    if (!hasBody) graph.functions.push(fn.labels ? [fn.hash, fn.body, fn.labels] : [fn.hash, fn.body]);
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
     else if (variant === undefined) graph.groups.push({ function: fn.hash, tasks: [row] });

@@ -3,6 +3,7 @@
  * session. All are plain data.
  */
 
+import type { Labels } from "../../protocol/messages/types/run_spec.ts";
 import type {
   ClientDesiresKeys,
   ClientStreamMessage,
@@ -20,6 +21,8 @@ export interface FunctionBody {
   readonly hash: FunctionHash;
   /** The serialized bytes, see `docs/wire.md`. */
   readonly body: Uint8Array;
+  /** What the scheduler shows in place of the names in the keys, if that differs. */
+  readonly labels?: Labels;
 }
 
 /**

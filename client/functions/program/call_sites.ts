@@ -7,11 +7,12 @@
  */
 
 import { SourceMap } from "node:module";
-import { isAbsolute } from "node:path";
+import { basename, isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../../internal/v8/raw_stacks.ts";
+import { shortName } from "../../../internal/short_names.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { localTexts } from "../modules/module_graph.ts";
 
@@ -134,6 +135,19 @@ export function shareSite(hash: string, known: string): void {
 export function currentCall(): string | undefined {
   const call = runningCall();
   return call && `${urlOf(call)}:${call.position}`;
+}
+
+/**
+ * Returns the file name and line of the user code that called `inner`, such as `main.ts:12`, if known. This
+ * takes longer than the rest of a submit.
+ */
+export function shortCallSite(inner: (...args: never[]) => unknown): string | undefined {
+  const stack: Stack = {};
+  withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
+  const call = userCallSite(stack);
+  if (call === undefined) return undefined;
+  const path = call.file.startsWith("file:") ? fileURLToPath(call.file) : call.file.replace(/\?.*/s, "");
+  return `${shortName(basename(path), "module")}:${parseInt(call.position)}`;
 }
 
 /** Returns the URL of the user module that is calling this package, if known. This is slow. */

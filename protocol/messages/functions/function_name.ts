@@ -1,5 +1,6 @@
 /** Reads the name of a serialized function, for logs and errors (`docs/wire.md`, "Function bodies"). */
 
+import { shortName } from "../../../internal/short_names.ts";
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";
 import { isRecord } from "../types/field_validators.ts";
 
@@ -12,7 +13,7 @@ export function functionName(body: Uint8Array | undefined): string {
   let name = names.get(body);
   if (name === undefined) {
     const { name: given } = fieldsOfBody(body);
-    names.set(body, name = typeof given === "string" ? given : "unknown");
+    names.set(body, name = shortName(given, "unknown"));
   }
   return name;
 }

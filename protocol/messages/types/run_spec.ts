@@ -38,17 +38,31 @@ export type Reference = readonly [key: Key, ...path: readonly (string | number)[
  * A function body with its hash. Messages use arrays of these pairs, because V8 would create a hidden class
  * for each new hash used as a property name.
  */
-export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array];
+export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array, labels?: Labels];
+
+/**
+ * What to show in place of the names in the keys of a function's tasks, such as `main.ts:12` for `lambda`.
+ * Only the function of a cached graph has several names.
+ */
+export type Labels = readonly (readonly [name: string, label: string])[] | undefined;
+
+/** Maximum number of characters of a label. */
+export const LABEL_LENGTH_MAX = 200;
+
+function isLabel(pair: unknown): boolean {
+  return Array.isArray(pair) && pair.length === 2 && isString(pair[0]) && isString(pair[1]) &&
+    pair[1].length <= LABEL_LENGTH_MAX;
+}
+
+function isHashedBody(entry: unknown): boolean {
+  return Array.isArray(entry) && isString(entry[0]) && entry[1] instanceof Uint8Array &&
+    (entry.length === 2 || (entry.length === 3 && Array.isArray(entry[2]) && entry[2].every(isLabel)));
+}
 
 /** Returns the bodies in the field `functions`. Throws {@linkcode MessageError} if it has something else. */
 export function checkBodies(message: RawMessage): readonly HashedBody[] {
   const bodies = checkArray(message, "functions");
-  for (let i = 0; i < bodies.length; i++) {
-    const pair = bodies[i];
-    if (!Array.isArray(pair) || pair.length !== 2 || !isString(pair[0]) || !(pair[1] instanceof Uint8Array)) {
-      refuse(message, "functions", "an array of [hash, bytes]");
-    }
-  }
+  if (!bodies.every(isHashedBody)) refuse(message, "functions", "an array of [hash, bytes]");
   return bodies as readonly HashedBody[];
 }
 

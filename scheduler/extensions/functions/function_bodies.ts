@@ -7,6 +7,8 @@
 import { assertTask } from "../../../internal/assert.ts";
 import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { functionName } from "../../../protocol/messages/functions/function_name.ts";
+import type { Labels } from "../../../protocol/messages/types/run_spec.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Check } from "../../state/model/feature_hooks.ts";
 import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
@@ -22,14 +24,17 @@ export class FunctionBody {
   readonly hash: FunctionHash;
   /** The body, see `docs/wire.md`. */
   readonly bytes: Uint8Array;
+  /** The labels that came with the body, by the name in the keys. */
+  readonly labels: ReadonlyMap<string, string> | undefined;
   /** Clients that sent the body and did not release it. */
   readonly owners: Set<ClientState> = new Set();
   /** Workers to which the body was sent. */
   readonly workers: Set<WorkerState> = new Set();
 
   /** Copies `bytes` if it is a view, so that it does not keep the whole message in memory. */
-  constructor(hash: FunctionHash, bytes: Uint8Array) {
+  constructor(hash: FunctionHash, bytes: Uint8Array, labels: Labels) {
     this.hash = hash;
+    this.labels = labels && new Map(labels);
     this.bytes = bytes.byteLength < bytes.buffer.byteLength ? bytes.slice() : bytes;
   }
 }
@@ -66,11 +71,11 @@ export class FunctionBodies implements Extension {
     cs: ClientState | null,
     { functions }: Pick<UpdateGraph, "functions">,
   ): void {
-    for (const [hash, bytes] of functions) {
+    for (const [hash, bytes, labels] of functions) {
       let body = this.#bodies.get(hash);
       if (body === undefined) {
-        this.#bodies.set(hash, body = new FunctionBody(hash, bytes));
-        m.journal?.record("function", [hash], { body: body.bytes });
+        this.#bodies.set(hash, body = new FunctionBody(hash, bytes, labels));
+        m.journal?.record("function", [hash], { body: body.bytes, ...labels && { labels } });
       }
       if (cs === null || body.owners.has(cs)) continue;
       this.#addOwner(body, cs);
@@ -85,8 +90,9 @@ export class FunctionBodies implements Extension {
 
   restore(m: SchedulerMachine, facts: StoredFacts): void {
     for (const { id: [hash], value } of facts.of("function")) {
-      this.#bodies.set(hash, new FunctionBody(hash, value.body));
+      this.#bodies.set(hash, new FunctionBody(hash, value.body, value.labels));
     }
+    m.groups.relabel();
     for (const { id } of facts.of("function-owner")) {
       const [body, cs] = [this.#bodies.get(id[0]), m.clients.get(id[1])];
       if (body !== undefined && cs !== undefined) this.#addOwner(body, cs);
@@ -104,6 +110,13 @@ export class FunctionBodies implements Extension {
 
   functionBody(hash: FunctionHash): Uint8Array | undefined {
     return this.#bodies.get(hash)?.bytes;
+  }
+
+  functionLabel(hash: FunctionHash, name: string | undefined): string | undefined { // hot: per group
+    const body = this.#bodies.get(hash);
+    if (body === undefined) return undefined;
+    name ??= functionName(body.bytes);
+    return body.labels?.get(name) ?? name;
   }
 
   /** Sends a task's function body to the worker ahead of the task, unless the worker already has the body. */

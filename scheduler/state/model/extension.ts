@@ -89,6 +89,8 @@ export interface Extension {
   refusal?(hash: FunctionHash): string | undefined;
   /** Returns the serialized function with this hash, if the extension stores it. */
   functionBody?(hash: FunctionHash): Uint8Array | undefined;
+  /** Returns the label of a function's tasks, if the extension stores the function; see `Labeller`. */
+  functionLabel?(hash: FunctionHash, name: string | undefined): string | undefined;
   /** A worker is about to be told to run a task. */
   taskPlaced?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A task finished on a worker, or failed there with no retries left. */
@@ -131,6 +133,7 @@ export class Extensions {
   readonly #fetching: readonly Extension[];
   readonly #recording: readonly Extension[];
   readonly #placing: readonly Extension[];
+  readonly #labelling: Extension | undefined;
   readonly #refusing: readonly Extension[];
   readonly #timed: readonly Extension[];
   readonly #arriving: readonly Extension[];
@@ -153,6 +156,7 @@ export class Extensions {
     this.#recording = having("taskRan");
     this.#placing = having("taskPlaced");
     this.#refusing = having("refusal");
+    this.#labelling = having("functionLabel")[0];
     this.#timed = having("deadline");
     this.#arriving = having("graphArrived");
     this.#ending = having("groupEnded");
@@ -288,6 +292,11 @@ export class Extensions {
   /** The first {@linkcode Extension.functionBody}. */
   functionBody(hash: FunctionHash): Uint8Array | undefined {
     return this.#all.map((extension) => extension.functionBody?.(hash)).find((body) => body !== undefined);
+  }
+
+  /** The {@linkcode Extension.functionLabel} of the extension that stores functions. */
+  functionLabel(hash: FunctionHash, name: string | undefined): string | undefined { // hot: per group
+    return this.#labelling?.functionLabel?.(hash, name);
   }
 
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task

@@ -7,6 +7,7 @@
  * for a field that must not be ignored, raise `SCHEMA_VERSION` in `scheduler/journal/sqlite_format.ts`.
  */
 
+import type { Labels } from "../../../protocol/messages/types/run_spec.ts";
 import type {
   Address,
   ClientId,
@@ -210,7 +211,7 @@ export interface FactKinds {
   /** The reply to the last request in a slot that must not be handled twice. */
   "reply": [id: [client: ClientId, slot: number], value: { number: number; reply: unknown }];
   "worker": [id: [address: Address], value: WorkerFact];
-  "function": [id: [hash: FunctionHash], value: { body: Uint8Array }];
+  "function": [id: [hash: FunctionHash], value: { body: Uint8Array; labels?: Labels }];
   /** A client sent a function, and may use it again without sending it. */
   "function-owner": [id: [hash: FunctionHash, client: ClientId], value: Marker];
   "tasks": [id: [page: number], value: TasksFact];

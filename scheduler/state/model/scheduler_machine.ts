@@ -211,10 +211,12 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
     makeFeatures: (m: SchedulerMachine<Features>) => Features,
   ) {
     this.extensions = new Extensions(extensions);
-    this.groups = new TaskGroups(options.defaultTaskDurations ?? {}, options.unknownTaskDuration, {
-      ...GROUP_RULES,
-      ...options.groupRules,
-    });
+    this.groups = new TaskGroups(
+      options.defaultTaskDurations ?? {},
+      options.unknownTaskDuration,
+      { ...GROUP_RULES, ...options.groupRules },
+      (hash, name) => this.extensions.functionLabel(hash, name),
+    );
     this.validate = options.validate ?? false;
     this.workerSaturation = options.workerSaturation ?? 1.1;
     this.workerQueueTime = Math.max(options.workerQueueTime ?? 0.1, 0);

@@ -66,6 +66,12 @@ export class TaskGroup {
 
   /** Name of the group; the same as {@linkcode TaskGroup.name} if the tasks have a function. */
   readonly groupName: string;
+  /**
+   * The name under which users see the tasks: that of their function, the file and line of an inline
+   * function, the steps of a Bag or a fused task, or the `key` option of a `map`. Several groups can have the
+   * same.
+   */
+  label: string;
 
   constructor(
     hash: FunctionHash | null,
@@ -76,6 +82,7 @@ export class TaskGroup {
     this.function = hash;
     this.prefix = prefix;
     this.groupName = groupName;
+    this.label = prefix.name;
     this.rules = rules;
   }
 

@@ -23,6 +23,13 @@ const HISTORY_MAX = 4096;
  */
 const OTHERS = "(others)";
 
+/**
+ * Returns the label of a function's tasks; undefined if the function is unknown.
+ *
+ * @param name The name before the token in their keys; undefined if the user chose the whole keys.
+ */
+export type Labeller = (hash: FunctionHash, name: string | undefined) => string | undefined;
+
 /** The groups of one function. */
 interface FunctionGroups {
   /** The groups by name. The group of the keys without a token is under the empty string. */
@@ -37,6 +44,7 @@ export class TaskGroups {
   /** Assumed seconds per task for prefixes that have no default duration, until one has run. */
   readonly unknownDuration: number;
   readonly #rules: GroupRules;
+  readonly #labelOf: Labeller;
   /** Groups by function and name, including kept ones without tasks. */
   readonly #ofFunctions: Map<FunctionHash, FunctionGroups> = new Map();
   /** Number of groups in `#ofFunctions` that have tasks. */
@@ -65,7 +73,9 @@ export class TaskGroups {
     defaultDurations: Readonly<Record<string, number>>,
     unknownDuration?: number,
     rules: GroupRules = GROUP_RULES,
+    labelOf: Labeller = () => undefined,
   ) {
+    this.#labelOf = labelOf;
     this.#defaultDurations = defaultDurations;
     this.unknownDuration = unknownDuration ?? UNKNOWN_SECONDS;
     this.#rules = rules;
@@ -134,9 +144,17 @@ export class TaskGroups {
       assert(group.taskCount === 0, "A group that is marked as empty has tasks");
       group.isKept = false;
     } else return group;
+    group.label = this.#labelOf(hash, name) ?? group.name;
     groups.active++;
     this.#active++;
     return group;
+  }
+
+  /** Labels the groups anew, after their functions were restored. */
+  relabel(): void {
+    for (const [hash, { byName }] of this.#ofFunctions) {
+      for (const [name, group] of byName) group.label = this.#labelOf(hash, name || undefined) ?? group.name;
+    }
   }
 
   /**

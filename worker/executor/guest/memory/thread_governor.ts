@@ -114,7 +114,8 @@ export class ThreadGovernor {
   }
 
   /** See `TaskMemory.check`. `caller` returns the running task. */
-  duringTask(caller: () => TaskRun | undefined, nbytes: number, describe: DescribeNeed): void { // hot: per batch
+  // hot: per batch
+  duringTask(caller: () => TaskRun | undefined, nbytes: number, describe: DescribeNeed): void {
     if (nbytes < STEP_BYTES && now() - this.#checkedAt < MEASURE_MS) return;
     let { heapUsed, external, rss } = memoryUsage();
     if (this.#hasGrown(heapUsed + external, rss, this.#live)) {
