@@ -16,9 +16,9 @@ import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
 import { MetadataCollector } from "../extensions/diagnostics/metadata_collector.ts";
 import { PerformanceMetrics } from "../extensions/diagnostics/performance_metrics.ts";
 import { Progress } from "../extensions/diagnostics/progress.ts";
-import { RunTotals } from "../extensions/diagnostics/run_totals.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
+import { JobRequests } from "../extensions/jobs/job_requests.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
 import { NoWorkersTimeout } from "../extensions/no_workers/no_workers_timeout.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
@@ -76,6 +76,7 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
   return [
     functions,
     new ProgramNotices(),
+    new JobRequests(),
     new Semaphores(),
     new MultiLocks(),
     new Events(),
@@ -90,7 +91,6 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new Introspection(),
     new Dashboard(options.graphItems),
     new TaskStream(options.taskStreamLength ?? TASK_STREAM_LENGTH),
-    new RunTotals(),
     new MetadataCollector(),
     new MemorySampler(),
     new Progress(),

@@ -4,13 +4,14 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
+import type { JobRecord } from "../../protocol/messages/monitoring/jobs.ts";
 import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
 import { includes } from "../../protocol/messages/types/access_grant.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 
 /** Whether the peer is a read-only client: one without `submit` access. */
-export function isReadOnly({ tls }: Comm): boolean {
+export function isReadOnly({ tls }: Pick<Comm, "tls">): boolean {
   const grant = tls?.peer.grant;
   return grant?.role === "client" && !includes(grant.access, "submit");
 }
@@ -18,6 +19,12 @@ export function isReadOnly({ tls }: Comm): boolean {
 /** Returns task stream records, without error messages if the peer is read-only. */
 export function runsFor(comm: Comm, runs: readonly TaskRecord[]): readonly TaskRecord[] {
   return isReadOnly(comm) ? runs.map(({ exception_text: _, ...run }) => run) : runs;
+}
+
+/** Returns a job's record, without its errors if the peer is read-only. */
+export function jobFor(comm: Pick<Comm, "tls">, job: JobRecord): JobRecord {
+  if (!isReadOnly(comm)) return job;
+  return { ...job, failures: job.failures.map((failure) => ({ ...failure, error: null })) };
 }
 
 /** Returns a progress report, without its exception if the peer is read-only. */

@@ -41,6 +41,7 @@ import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import type { DashboardOperation } from "../http/dashboard_operation.ts";
 import { identities } from "./identity.ts";
+import { jobHandlers } from "./jobs.ts";
 import type { Gatherer } from "./gatherer.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { MonitoringRequests } from "./monitoring_requests.ts";
@@ -210,6 +211,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     performance_report: refusePythonCode,
     ...host.fanOut.handlers,
     ...forwarded(host),
+    ...jobHandlers(driver, host.refusals),
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);
       return await driver.request(request, signal) as CopyReply | null;

@@ -31,8 +31,6 @@ export interface MonitoredScheduler extends MetricsHost {
 /** Returns the HTTP routes by path. */
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
-  // Request the task run totals once now, because the scheduler only starts counting at the first request.
-  void scheduler.request({ op: "run_totals" }, new AbortController().signal);
   const numbers = ttlCached(clock, CACHE_MS, (signal) => counts(scheduler, signal));
   const metrics = ttlCached(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
   return {

@@ -8,7 +8,7 @@ import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
-import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
+import type { PrefixTotals } from "../state/model/task_group.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
@@ -68,8 +68,6 @@ export interface Measured {
   readonly tally: MonitoringCounts;
   /** Number of tasks in each state, by task prefix. */
   readonly prefixStates: Readonly<Record<string, Readonly<Record<string, number>>>>;
-  /** Total run times and run counts, by task prefix. */
-  readonly runTotals: ReadonlyMap<string, Readonly<RunTotal>>;
   /** Statistics of all locks and semaphores. */
   readonly semaphores: readonly SemaphoreStats[];
   /** Number of clients. */
@@ -86,14 +84,14 @@ export interface Measured {
 
 /** Returns all metrics of a scheduler. */
 function schedulerMetrics(measured: Measured): Metric[] {
-  const { identity, tally, prefixStates, runTotals, clientCount, wantedWorkers, isJournalWritable } =
-    measured;
+  const { identity, tally, prefixStates, clientCount, wantedWorkers, isJournalWritable } = measured;
   const maker = metricsWith("dask_scheduler");
   const { gauge, counter } = maker;
   const byName = (values: Readonly<Record<string, number>>) => samplesBy("task_prefix_name", values);
   const none = Object.fromEntries(Object.keys(prefixStates).map((name) => [name, 0]));
-  const runs = (of: keyof RunTotal) =>
-    byName(Object.fromEntries(Array.from(runTotals, ([name, total]) => [name, total[of]])));
+  const totals = (of: keyof PrefixTotals) =>
+    Object.fromEntries(Array.from(tally.totals, ([name, total]) => [name, total[of]]));
+  const runs = (of: keyof PrefixTotals) => byName(totals(of));
   return [
     gauge("clients", "Number of clients connected", clientCount),
     gauge("desired_workers", "Number of workers scheduler needs for task graph", wantedWorkers),
@@ -105,7 +103,7 @@ function schedulerMetrics(measured: Measured): Metric[] {
     counter(
       "tasks_suspicious",
       "Number of times that a worker died while it ran a task",
-      byName({ ...none, ...tally.deaths }),
+      byName({ ...none, ...totals("deaths") }),
     ),
     counter("tasks_compute_seconds", "Time spent running task functions, by task prefix", runs("compute")),
     counter("tasks_transfer_seconds", "Time spent fetching inputs from other workers", runs("transfer")),
@@ -195,11 +193,9 @@ export async function metricsOf(
   signal: AbortSignal,
 ): Promise<Metric[]> {
   const { state, connectionCounters, ticks } = scheduler;
-  const runTotals = await scheduler.request({ op: "run_totals" }, signal) as ReadonlyMap<string, RunTotal>;
   return schedulerMetrics({
     connectionCounters,
     ticks,
-    runTotals,
     semaphores: await scheduler.request({ op: "semaphore_stats" }, signal) as readonly SemaphoreStats[],
     identity: scheduler.identity(),
     tally: state.monitoringCounts(),

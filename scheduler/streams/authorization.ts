@@ -13,6 +13,8 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
+import { includes } from "../../protocol/messages/types/access_grant.ts";
+import type { JobOwner } from "../state/model/job.ts";
 
 const peers = RateLimitedLog.warnings(getLogger("distributed.scheduler"));
 
@@ -119,6 +121,26 @@ export function checkMayLog(comm: Comm, topics: readonly string[], refusals: Ref
   const reason = `the certificate "${peer.name}" belongs to a worker, ` +
     `and workers must send events on their scheduler stream`;
   throw refusal(comm, "log_event", reason, refusals);
+}
+
+/**
+ * Checks that a peer may cancel a job: it is the job's owner, or an administrator.
+ *
+ * @throws {Error} A `PermissionError`, if it is neither.
+ */
+export function checkMayCancel(
+  comm: Comm,
+  id: string,
+  owner: JobOwner | null,
+  refusals: Refusals | undefined,
+): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant === undefined || peer.identity === owner?.identity) return;
+  if (includes(peer.grant.access, "administer")) return;
+  const reason =
+    `job ${id} belongs to ${owner === null ? "nobody" : `the certificate "${owner.name}"`}, and ` +
+    `the certificate "${peer.name}" needs "administer" access to cancel the jobs of others`;
+  throw refusal(comm, "cancel_job", reason, refusals);
 }
 
 /** Logs and records a refusal. Returns its error. */

@@ -145,9 +145,11 @@ export class Streams {
       seconds,
       ...peer.isJournaled && { isJournaled: true },
     };
+    const certificate = peer.comm.tls?.peer;
     const question = {
       op: "add-client",
       client,
+      ...certificate && { owner: { name: certificate.name, identity: certificate.identity } },
       ...peer.mayReconnect && { session },
       ...task !== undefined && { task },
       ...isReadOnly(peer.comm) && { isReadOnly: true },

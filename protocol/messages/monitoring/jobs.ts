@@ -9,7 +9,10 @@ export type JobId = string & { readonly __brand: "JobId" };
  * The state of a job. It has `failed` if it ended with failed tasks or with an error code, and is `lost` if
  * it never closed. Only `running` changes.
  */
-export type JobState = "running" | "finished" | "failed" | "cancelled" | "lost";
+export type JobState = typeof JOB_STATES[number];
+
+/** All values of {@linkcode JobState}. */
+export const JOB_STATES = ["running", "finished", "failed", "cancelled", "lost"] as const;
 
 /** Numbers of tasks. Each task is in exactly one of the first five, whatever became of its result. */
 export interface TaskCounts {
@@ -17,13 +20,13 @@ export interface TaskCounts {
   readonly pending: number;
   /** Tasks that succeeded. */
   readonly done: number;
-  /** Tasks that failed themselves, with no retries left. */
+  /** Tasks that failed themselves, with no retries left, or that the scheduler refused. */
   readonly failed: number;
   /** Tasks that never ran, because a task that they depend on failed. */
   readonly skipped: number;
   /** Tasks that were cancelled or released before they ended. */
   readonly cancelled: number;
-  /** Runs that failed and were retried. */
+  /** Failures after which the task ran again. */
   readonly retried: number;
 }
 
@@ -87,6 +90,14 @@ export interface JobSummary {
   readonly exitCode: number | null;
   /** The sums over all functions. */
   readonly tasks: TaskCounts;
+}
+
+/** A page of the list of jobs. */
+export interface JobList {
+  /** The running jobs, then the others, each newest first. */
+  readonly jobs: readonly JobSummary[];
+  /** Number of jobs on all pages. */
+  readonly total: number;
 }
 
 /** All that the scheduler keeps of a job, except its output. */

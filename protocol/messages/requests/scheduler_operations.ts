@@ -25,6 +25,7 @@ import { COORDINATION } from "./coordination.ts";
 import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
 import type { SchedulerIdentity, WorkerIdentity } from "../monitoring/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
+import { JOB_REQUESTS } from "./jobs.ts";
 import {
   isHeartbeatWorkerReply,
   isRegisterNannyReply,
@@ -290,6 +291,7 @@ export const SCHEDULER_OPERATIONS = named({
   },
   ...COORDINATION,
   ...FAN_OUT_REQUESTS,
+  ...JOB_REQUESTS,
   "add_keys": {
     access: WORKERS,
     answer: "small",

@@ -1,4 +1,6 @@
-/** Not in Dask: the messages in which a worker sends a job's console output, and the bounds on that output. */
+/**
+ * Not in Dask: the messages in which a worker sends a job's console output, and the bounds on that output.
+ */
 
 import type { JobId } from "../monitoring/jobs.ts";
 import {

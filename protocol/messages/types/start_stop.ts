@@ -13,3 +13,11 @@ export interface StartStop {
   /** For a transfer, the worker that sent the data. */
   readonly source?: Address;
 }
+
+/** Maximum plausible duration of a step, in seconds. The durations that workers report are not trusted. */
+const SECONDS_MAX = 1e8;
+
+/** Whether a step that a worker reported has a plausible duration. */
+export function isPlausible({ start, stop }: StartStop): boolean { // hot: per task
+  return stop - start >= 0 && stop - start < SECONDS_MAX;
+}

@@ -12,6 +12,7 @@ import { ChangedResults } from "./changed_results/changed_results.ts";
 import { DisconnectedClients } from "./disconnected_clients/disconnected_clients.ts";
 import { FairShare } from "./fair_share/fair_share.ts";
 import { HoldBack } from "./hold_back/hold_back.ts";
+import { Jobs } from "./jobs/jobs.ts";
 import { JournalHandler } from "./journal/journal_handler.ts";
 import { Limiters } from "./limits/limiters.ts";
 import { Reachability } from "./reachability/reachability.ts";
@@ -47,6 +48,7 @@ export interface FeatureOptions {
 export class Features implements FeatureHooks {
   readonly fairShare: FairShare;
   readonly taskMemory: TaskMemory;
+  readonly jobs: Jobs;
   readonly reachability: Reachability;
   readonly changedResults: ChangedResults;
   readonly retirements: Retirements;
@@ -95,6 +97,7 @@ export class Features implements FeatureHooks {
     this.#add(new ExtensionAdapter(m));
 
     // Last, those that look at the outcome.
+    this.jobs = this.#add(new Jobs(m));
     this.stealing = this.#add(new WorkStealing(m));
     this.stallWarnings = this.#add(new StallWarnings(m));
     this.idleTimeout = this.#add(new IdleTimeout(m, idleTimeout));

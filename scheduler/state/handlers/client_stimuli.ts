@@ -27,6 +27,9 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   }
   const cs = new ClientState(client, m.now, session);
   cs.isReadOnly = isReadOnly;
+  cs.jobName = stimulus.jobName ?? cs.jobName;
+  cs.owner = stimulus.owner ?? null;
+  cs.openedBy = task ?? null;
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
   m.clients.set(client, cs);
@@ -65,6 +68,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, closedGracefully
   if (cs.isInternal) return;
   return () => {
     m.features.changedResults.clientLeft(cs);
+    m.features.jobs.clientLeft(cs);
     m.extensions.clientLeft(m, cs);
   };
 }

@@ -27,6 +27,7 @@ import { limitSpecOf, TaskDetails } from "../model/task_details.ts";
 import type { Admission, Place } from "../model/feature_hooks.ts";
 import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
+import { nameBeforeToken, taskName } from "../../../protocol/messages/types/key_split.ts";
 import { keyInUse } from "../../../protocol/messages/types/keys.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
@@ -63,6 +64,11 @@ export function wantTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): v
 /** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
 export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGraph): GraphTasks {
   m.extensions.graphArrived(m, cs, graph);
+  const refusal = m.features.jobs.refusal(cs);
+  if (refusal !== undefined) {
+    for (const { tasks } of graph.groups) for (const [key] of tasks) m.outbox.cancelKey(cs, key, refusal);
+    return { created: [], known: [] };
+  }
   const message = withoutConflicts(m, cs, graph);
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addIndependent(m, cs, message);
   m.features.taskMemory.add(tasks.created);
@@ -75,7 +81,15 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
     // The result was freed, so this is a new call, and not the recovery of the earlier one.
     if (ts.state === State.RELEASED && !ts.isDeferred && !ts.hasOnlyCopy) discardResult(m, ts);
   }
+  m.features.jobs.submitted(cs, tasks.created, tasks.known);
   return tasks;
+}
+
+/** Refuses to create a task. Its Future is cancelled, and its job counts a failure. */
+function refuseRow(m: SchedulerMachine, cs: ClientState, hash: FunctionHash, key: Key, reason: string): void {
+  m.outbox.cancelKey(cs, key, reason);
+  const label = m.extensions.functionLabel(hash, nameBeforeToken(key)) ?? taskName(key);
+  m.features.jobs.refused(cs, key, label, `The scheduler refused the task: ${reason}`);
 }
 
 /**
@@ -96,7 +110,7 @@ function withoutConflicts(m: SchedulerMachine, cs: ClientState, message: UpdateG
       if (reason === undefined) cs.refusedKeys.delete(row[0]);
       else {
         cs.refusedKeys.set(row[0], reason);
-        m.outbox.cancelKey(cs, row[0], reason);
+        refuseRow(m, cs, group.function, row[0], reason);
       }
       return reason === undefined;
     });
@@ -142,7 +156,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
       if (reason === "") {
         factory ??= new TaskFactory(m, cs, message);
         created.push(factory.make(group, row, created.length));
-      } else m.outbox.cancelKey(cs, row[0], reason);
+      } else refuseRow(m, cs, group.function, row[0], reason);
     }
   }
   factory?.end(created);
@@ -223,7 +237,7 @@ export function reasonOfUnknownInput(m: SchedulerMachine, cs: ClientState): stri
 
 function accept(m: SchedulerMachine, cs: ClientState, row: GraphRow): boolean {
   if (row.refusal === "") return true;
-  m.outbox.cancelKey(cs, row.key, row.refusal);
+  refuseRow(m, cs, row.group.function, row.key, row.refusal);
   return false;
 }
 

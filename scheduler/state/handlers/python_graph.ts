@@ -8,13 +8,14 @@ import { StringMap, StringSet } from "../../../internal/collections/string_map.t
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { FailedGraph, PythonGraph, PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
-import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
+import { keySplit } from "../../../protocol/messages/types/key_split.ts";
+import { canonicalForm, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { settlePromises } from "./client_stimuli.ts";
 import { beginGeneration, reasonOfUnknownInput, startTasks, wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { TaskDetails } from "../model/task_details.ts";
+import { type ErrorPayload, TaskDetails } from "../model/task_details.ts";
 import { bytesOfArguments, type TaskState } from "../model/task_state.ts";
 import type { Place } from "../model/feature_hooks.ts";
 import type { GraphsWait } from "../model/stimulus.ts";
@@ -42,8 +43,9 @@ export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
   const rows = new StringMap(graph.rows.map((row) => [row.key, row]));
-  const found = m.journal?.refusal ?? admittedKeys(m, cs, graph.keys, rows);
+  const found = m.features.jobs.refusal(cs) ?? m.journal?.refusal ?? admittedKeys(m, cs, graph.keys, rows);
   if (typeof found === "string") {
+    countRefused(m, cs, graph.keys, `The scheduler refused the graph: ${found}`, graph.submittingTask);
     m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
     settlePromises(m, graph.keys);
     logGraph(m, cs, { status: "cancelled" });
@@ -73,6 +75,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
     for (const key of rowOf(rows, ts.key).dependencies) ts.addDependency(taskOf(m, key));
   }
   m.features.taskMemory.add(created);
+  m.features.jobs.submitted(cs, created, known.filter(({ key }) => rows.has(key)), graph.submittingTask);
   m.spans.join(created, graph.collections ?? [], m.now);
   for (const key of new StringSet(graph.keys)) {
     const ts = taskOf(m, key);
@@ -83,6 +86,17 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   startTasks(m, cs, { created, known });
   settlePromises(m, graph.keys);
   logGraph(m, cs, { status: "OK", metrics: { tasks: found.size, new_tasks: created.length } });
+}
+
+/** Counts the results of a graph that gets no tasks as failures of its job. */
+function countRefused(
+  m: SchedulerMachine,
+  cs: ClientState,
+  keys: readonly Key[],
+  error: ErrorPayload,
+  parent: Key | null,
+): void {
+  for (const key of keys) m.features.jobs.refused(cs, key, keySplit(keyText(key)), error, parent);
 }
 
 /** Logs the outcome of a graph under the same topics as Dask's scheduler. */
@@ -137,6 +151,7 @@ function newFunctions(
 /** Reports an error for all keys of a graph that could not be turned into tasks. */
 export function failGraph(m: SchedulerMachine, cs: ClientState, graph: FailedGraph): void {
   const { exception, traceback } = graph;
+  countRefused(m, cs, graph.keys, exception, null);
   for (const key of graph.keys) {
     for (const wanter of new Set([cs, ...m.promised.take(key)])) {
       m.outbox.sendToClient(wanter, { op: "task-erred", key, exception, traceback });

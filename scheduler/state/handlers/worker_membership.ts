@@ -131,7 +131,7 @@ export function removeWorker(
   scheduleOnSmaller(m, ws); // first, so that the recommendations below replace these
   const processing = [...ws.processing];
   for (const ts of processing) {
-    if (!expected) m.groups.noteDeath(ts.group);
+    if (!expected) m.groups.totalsOf(ts.group).deaths++;
     if (!expected && ++ts.suspicious > m.allowedFailures) {
       givenUp.push({ key: ts.key, deaths: ts.suspicious });
       failWithKilledWorker(m, ts, ws);

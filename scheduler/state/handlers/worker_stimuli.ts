@@ -18,6 +18,7 @@ import type {
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert } from "../../../internal/assert.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
+import { recordRun } from "./run_accounting.ts";
 import { computeSkippedInputs } from "./skipped_inputs.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
@@ -90,7 +91,7 @@ export function finishRun(m: SchedulerMachine, ts: TaskState, ws: WorkerState, m
   if (m.features.retirements.mustRunElsewhere(ts, ws)) return m.recommendations.add(ts, State.RELEASED);
   if (ts.limit !== null) noteRunStart(m, ts, message);
   transition(m, ts, State.MEMORY, message);
-  m.extensions.taskRan(m, ts, ws, message);
+  recordRun(m, ts, ws, message);
 }
 
 /** Tells a task's limit when the run that has just ended started. No two clocks are compared. */
@@ -138,7 +139,6 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
   if (ts.limit !== null) noteRunStart(m, ts, message);
   if (m.features.retries.mayRetry(ts, message)) {
     transition(m, ts, State.WAITING);
-    m.extensions.taskRetried(m, ts, ws, message);
   } else {
     // The parser does not validate these fields; missing ones become null.
     const { exception = null, traceback = null } = message;
@@ -147,8 +147,8 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
     (ts.erredOn ??= []).push(ws.address);
     transition(m, ts, State.ERRED);
     noteMissedTurn(ts, ws);
-    m.extensions.taskRan(m, ts, ws, message);
   }
+  recordRun(m, ts, ws, message);
 }
 
 /** Fails a task that can't be sent to its worker. */

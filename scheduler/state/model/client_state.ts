@@ -3,6 +3,7 @@
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
+import type { JobOwner } from "./job.ts";
 import { TaskDetails } from "./task_details.ts";
 import { WantedTasks } from "./task_collections.ts";
 
@@ -61,6 +62,12 @@ export class ClientState {
   readonly warnedOfOptions: Set<FunctionHash | null> = new Set();
   /** Whether the client was warned that its `concurrency` is more than the cluster's slots. */
   isWarnedOfConcurrency = false;
+  /** Name of the client's job, should it submit tasks. */
+  jobName = "unnamed";
+  /** The client's certificate; null without TLS. */
+  owner: JobOwner | null = null;
+  /** Key of the task that opened the client; null for other clients, and after a restart. */
+  openedBy: Key | null = null;
   /** Whether the client has read-only access. */
   isReadOnly = false;
   /** Whether this is an internal client that only keeps tasks alive, as for a dataset. It emits no events. */

@@ -17,6 +17,7 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
+import type { Job } from "./job.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { type ExtensionRequest, LATER, RequestError } from "./extension_requests.ts";
 import type { TaskGroup } from "./task_group.ts";
@@ -103,6 +104,10 @@ export interface Extension {
   groupEnded?(m: SchedulerMachine, group: TaskGroup): void;
   /** A client left, and all keys that it wanted were released. */
   clientLeft?(m: SchedulerMachine, cs: ClientState): void;
+  /** A job has reached its final state. The tasks of a cancelled job are released afterwards. */
+  jobEnded?(m: SchedulerMachine, job: Job): void;
+  /** The record of an ended job was dropped, to make room for a newer one. */
+  jobDropped?(m: SchedulerMachine, job: Job): void;
   /** A worker sent a heartbeat. `executing`: seconds that each of its tasks has run. */
   workerReported?(
     m: SchedulerMachine,
@@ -114,7 +119,9 @@ export interface Extension {
   needsWorker?(ws: WorkerState): boolean;
   /** A worker left; messages to it are not sent any more. */
   workerLeft?(m: SchedulerMachine, ws: WorkerState): void;
-  /** Restores the facts that the extension gave to the journal. Clients and tasks are restored already. */
+  /**
+   * Restores the facts that the extension gave to the journal. Clients, tasks and jobs are restored already.
+   */
   restore?(m: SchedulerMachine, facts: StoredFacts): void;
   /** Checks the extension's invariants, which must hold between stimuli. */
   validate?(m: SchedulerMachine, check: Check): void;
@@ -333,6 +340,14 @@ export class Extensions {
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     assert(cs.hasLeft, "`clientLeft` was called for a client that has not left");
     for (const extension of this.#all) extension.clientLeft?.(m, cs);
+  }
+
+  jobEnded(m: SchedulerMachine, job: Job): void {
+    for (const extension of this.#all) extension.jobEnded?.(m, job);
+  }
+
+  jobDropped(m: SchedulerMachine, job: Job): void {
+    for (const extension of this.#all) extension.jobDropped?.(m, job);
   }
 
   workerReported(

@@ -5,6 +5,7 @@ import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
+import type { JOB_REQUESTS } from "../../../protocol/messages/requests/jobs.ts";
 import type { TaskFilter } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 
 /**
@@ -58,11 +59,14 @@ export interface AskSemaphores {
   readonly op: "semaphore_stats";
 }
 
-/** Asks for the total run time of tasks, by name. Counting starts with the first such request. */
-export interface AskRunTotals {
-  /** Operation name. */
-  readonly op: "run_totals";
-}
+/**
+ * A request about jobs. `job_owner` answers with a job's `id` and `owner`, for the check of access before
+ * `cancel_job`. `by` is the name in the caller's certificate; empty without TLS.
+ */
+export type JobRequest =
+  | ReturnType<typeof JOB_REQUESTS["list_jobs" | "get_job"]["request"]>
+  | { readonly op: "job_owner"; readonly job: string }
+  | { readonly op: "cancel_job"; readonly job: string; readonly by: string };
 
 /** Asks for the data that the dashboard shows; see `protocol/messages/monitoring/dashboard_data.ts`. */
 export type DashboardRequest =
@@ -76,7 +80,7 @@ export type DashboardRequest =
 export type ExtensionRequest =
   | DashboardRequest
   | AskProgress
-  | AskRunTotals
+  | JobRequest
   | AwaitProgress
   | BeginProgress
   | CoordinationRequest

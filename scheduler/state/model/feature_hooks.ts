@@ -8,6 +8,7 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Rate } from "../../../protocol/messages/types/task_limit.ts";
 import type { ClientState } from "./client_state.ts";
+import type { JobHooks } from "./job_hooks.ts";
 import type { Rank, State, TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -32,6 +33,7 @@ export interface FeatureHooks extends Required<Feature> {
   readonly retries: RetryHooks;
   readonly fairShare: FairShareHooks;
   readonly taskMemory: TaskMemoryHooks;
+  readonly jobs: JobHooks;
   readonly reachability: ReachabilityHooks;
   readonly retirements: RetirementHooks;
   readonly changedResults: ChangedResultHooks;

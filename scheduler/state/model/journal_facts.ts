@@ -42,6 +42,10 @@ export interface ClientFact {
   readonly seconds: number;
   /** Sequence number of the last message that the journal reflects. */
   readonly handled: number;
+  /** Name of the client's job. Default: `unnamed`. */
+  readonly jobName?: string;
+  /** Name in the client's certificate. Default: empty. */
+  readonly ownerName?: string;
 }
 
 /** A worker's registration. */
@@ -169,7 +173,7 @@ export const RESULT_FLAGS = {
 } as const;
 
 /**
- * The progress of a page of tasks. All fields but the last three are in the order of its `TasksFact`.
+ * The progress of a page of tasks. The fields up to `histories` are in the order of its `TasksFact`.
  */
 export interface ProgressFact {
   /** Indexes into `peers`: the clients that want each result. */
@@ -196,6 +200,45 @@ export interface ProgressFact {
   readonly types: readonly Uint8Array[];
   /** Numbers of the assigned tasks whose start their limit has counted. Default: none. */
   readonly started?: readonly number[];
+  /** One index into `counters` per task. Default: no job counts the tasks. */
+  readonly countedIn?: readonly number[];
+  /** The distinct lists of the jobs that count a task. */
+  readonly counters?: readonly (readonly CounterFact[])[];
+}
+
+/** How a job counts a task: the job's id, the name of the function, and the outcome. */
+export type CounterFact = readonly [job: string, name: string, "unfinished" | "done" | "failed" | "skipped"];
+
+/** A job's record, without its failures. `Job` and `Tally` describe the fields. */
+export interface JobFact {
+  readonly number: number;
+  readonly name: string;
+  readonly owner: { readonly name: string; readonly identity: string } | null;
+  readonly worker: string | null;
+  readonly started: number;
+  readonly ended: number | null;
+  readonly state: "running" | "finished" | "failed" | "cancelled" | "lost";
+  readonly reason: string;
+  readonly exitCode: number | null;
+  readonly isClosed: boolean;
+  readonly programs: readonly (readonly [program: string, isConnected: boolean])[];
+  readonly functions: readonly (
+    & { readonly name: string }
+    & Readonly<Record<CounterFact[2] | "retried" | "runs" | "seconds", number>>
+  )[];
+  readonly slowest: readonly (NamedTaskFact & { readonly seconds: number; readonly hasFailed: boolean })[];
+}
+
+/** The first failures of a job. `JobFailure` describes the fields. */
+export interface JobFailuresFact {
+  readonly failures: readonly (NamedTaskFact & { readonly time: number; readonly error: string | null })[];
+}
+
+/** A task that a job's record names. */
+interface NamedTaskFact {
+  readonly key: Key;
+  readonly function: string;
+  readonly worker: string;
 }
 
 /** The content of a variable or of a queue item: the key of a task, or plain data. */
@@ -216,6 +259,8 @@ export interface FactKinds {
   "function-owner": [id: [hash: FunctionHash, client: ClientId], value: Marker];
   "tasks": [id: [page: number], value: TasksFact];
   "progress": [id: [page: number], value: ProgressFact];
+  "job": [id: [job: string], value: JobFact];
+  "job-failures": [id: [job: string], value: JobFailuresFact];
   "fire-and-forget": [id: [key: Key], value: Marker];
   "dataset": [id: [name: Key], value: { data: unknown; keys: readonly Key[] }];
   "variable": [id: [name: Key], value: SharedValue];
@@ -261,6 +306,8 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "function-owner": true,
     "tasks": true,
     "progress": true,
+    "job": true,
+    "job-failures": true,
     "fire-and-forget": true,
     "dataset": true,
     "variable": true,

@@ -21,6 +21,7 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientSession } from "./client_state.ts";
 import type { ExtensionRequest } from "./extension_requests.ts";
+import type { JobOwner } from "./job.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
 
@@ -36,6 +37,10 @@ export interface AddClient {
   readonly session?: ClientSession;
   /** Key of the task that opened this client. Default: none, for a client outside the cluster. */
   readonly task?: Key;
+  /** Name of the client's job, should it submit tasks. Default: `unnamed`. */
+  readonly jobName?: string;
+  /** The client's certificate. Default: none, without TLS. */
+  readonly owner?: JobOwner;
   /** Whether the client has read-only access. Default: false. */
   readonly isReadOnly?: boolean;
 }

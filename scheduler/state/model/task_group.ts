@@ -22,6 +22,20 @@ export interface GroupRules {
 /** Dask's defaults. */
 export const GROUP_RULES: GroupRules = { rootishGroups: 5, rootishTasks: 5, dataSize: 1024 };
 
+/** The totals of all tasks with one prefix since the scheduler started, for metrics. */
+export interface PrefixTotals {
+  /** Seconds spent running task functions. */
+  compute: number;
+  /** Seconds spent fetching inputs from other workers. */
+  transfer: number;
+  /** Number of runs that succeeded. */
+  finished: number;
+  /** Number of runs that failed with no retries left. */
+  erred: number;
+  /** Number of times that a worker died while it ran one of the tasks. */
+  deaths: number;
+}
+
 const NO_GROUPS: readonly TaskGroup[] = [];
 
 /**
@@ -63,6 +77,8 @@ export class TaskGroup {
   lastWorkerTasksLeft = 0;
   /** Whether the group has no tasks, and is kept only for its learned durations. */
   isKept = false;
+  /** The totals of the prefix; null until they are first needed. Owned by `TaskGroups`. */
+  totals: PrefixTotals | null = null;
 
   /** Name of the group; the same as {@linkcode TaskGroup.name} if the tasks have a function. */
   readonly groupName: string;

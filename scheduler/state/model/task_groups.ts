@@ -12,15 +12,13 @@ import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { keySplit, keySplitGroup, nameBeforeToken } from "../../../protocol/messages/types/key_split.ts";
-import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
+import { GROUP_RULES, type GroupRules, type PrefixTotals, TaskGroup } from "./task_group.ts";
 import { TaskPrefix, UNKNOWN_SECONDS } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 
 /** Maximum number of groups without tasks that are kept for their learned durations. */
 const HISTORY_MAX = 4096;
-/**
- * The name under which worker deaths are counted once `HISTORY_MAX` different task names are being tracked.
- */
+/** The name under which further prefixes are counted, once `HISTORY_MAX` of them have totals. */
 const OTHERS = "(others)";
 
 /**
@@ -61,8 +59,7 @@ export class TaskGroups {
   #latest: TaskGroup | undefined;
   /** Number of tasks in groups that were dropped. */
   #forgotten = 0;
-  /** Number of worker deaths, by the name of the tasks that were running. */
-  readonly #deaths: Map<string, number> = new StringMap();
+  readonly #totals: Map<string, PrefixTotals> = new StringMap();
 
   /**
    * @param defaultDurations Assumed seconds per task until the first one has run, by key prefix.
@@ -103,19 +100,18 @@ export class TaskGroups {
     return count;
   }
 
-  /** Number of worker deaths, by the name of the tasks that were running. */
-  get deaths(): ReadonlyMap<string, number> {
-    return this.#deaths;
+  /** The totals by prefix. They outlive the groups. */
+  get totals(): ReadonlyMap<string, Readonly<PrefixTotals>> {
+    return this.#totals;
   }
 
-  /** Counts a worker that died while running a task of this group. */
-  noteDeath({ name }: TaskGroup): void {
-    const known = this.#deaths.has(name) || this.#deaths.size < HISTORY_MAX ? name : OTHERS;
-    this.#deaths.set(known, (this.#deaths.get(known) ?? 0) + 1);
-    assert(
-      this.#deaths.size <= HISTORY_MAX + 1,
-      "The number of task names with worker deaths exceeds its limit",
-    );
+  /** Returns the totals of a group's prefix, for updating. */
+  totalsOf(group: TaskGroup): PrefixTotals { // hot: per task
+    if (group.totals !== null) return group.totals;
+    const name = this.#totals.has(group.name) || this.#totals.size < HISTORY_MAX ? group.name : OTHERS;
+    group.totals = this.#totals.get(name) ?? { compute: 0, transfer: 0, finished: 0, erred: 0, deaths: 0 };
+    this.#totals.set(name, group.totals);
+    return group.totals;
   }
 
   /**

@@ -17,6 +17,7 @@ import { hasSameBytes } from "../../../internal/bytes.ts";
 import { NO_STATE } from "../../../runtime/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
 import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/compact_sets.ts";
+import type { Counter } from "./job.ts";
 import type { WorkerPool } from "./worker_pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
@@ -78,6 +79,8 @@ export type Exposure = typeof Exposure[keyof typeof Exposure];
 
 /** Shared by all tasks without inputs, so that they keep no part of their message in memory. */
 const NO_REFERENCES: readonly Reference[] = [];
+
+const NO_COUNTERS: readonly Counter[] = [];
 
 /** Number of ticks per second. A tick is the unit of the compact timestamps that `tickOf` returns. */
 const TICKS = 16_384;
@@ -200,6 +203,8 @@ export class TaskState extends DetailedTask {
   account: MemoryAccount | null = null;
   /** Bytes that the task adds to its account. Owned by `TaskMemory`. */
   countedBytes = 0;
+  /** Where the jobs that have submitted the task count it. Owned by `Jobs`. */
+  counters: readonly Counter[] = NO_COUNTERS;
 
   #alone: Members<TaskState> | null = null;
 
@@ -412,6 +417,11 @@ export class TaskState extends DetailedTask {
   /** Whether a client or a dependent needs the result. */
   get needed(): boolean {
     return this.waiters.size > 0 || (this.whoWants.size > 0 && !this.isDeferred);
+  }
+
+  /** Whether the task counts as finished for its clients: the result exists, or is recomputed on demand. */
+  get hasResult(): boolean {
+    return this.whoHas.size > 0 || this.hasOnlyCopy || this.isDeferred;
   }
 
   /** Whether the scheduler has a copy of the result, and no worker has one. */

@@ -137,7 +137,6 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
     // from two different clocks.
     prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
   }
-  m.spans.of(ts)?.addResult(finished);
   m.features.fairShare.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);

@@ -115,6 +115,7 @@ function noteTransition(
   const { story, stimulusId, now, recommendations } = m;
   story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
   m.features.holdBack.taskMoved(ts, start);
+  m.features.jobs.taskMoved(ts);
   m.journal?.taskMoved(ts, start);
   if (m.validate) m.touched.add(ts);
   m.extensions.taskChanged(m, ts);

@@ -3,6 +3,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { MoveTotals } from "../features/stealing/stealing_costs.ts";
+import type { PrefixTotals } from "../model/task_group.ts";
 import { State } from "../model/task_state.ts";
 import type { Features } from "../features/features.ts";
 
@@ -48,8 +49,8 @@ export interface MonitoringCounts {
   readonly taskGroups: number;
   /** Number of tasks forgotten so far. */
   readonly forgotten: number;
-  /** Number of times that a worker died while it ran a task, by the name of the task. */
-  readonly deaths: Readonly<Record<string, number>>;
+  /** Run times, runs and worker deaths so far, by task prefix. */
+  readonly totals: ReadonlyMap<string, Readonly<PrefixTotals>>;
   /** Bytes of the results in memory, each counted once, by task name. */
   readonly outputBytes: Readonly<Record<string, number>>;
 }
@@ -97,7 +98,7 @@ export function monitoringCounts(m: SchedulerMachine<Features>): MonitoringCount
     },
     taskGroups: m.groups.size,
     forgotten: m.groups.forgotten,
-    deaths: Object.fromEntries(m.groups.deaths),
+    totals: m.groups.totals,
     outputBytes: Object.fromEntries(m.groups.bytesByName()),
   };
 }

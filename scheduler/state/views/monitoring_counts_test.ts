@@ -36,5 +36,5 @@ Deno.test("monitoringCounts counts the workers that died running a task, but not
     fixture.addWorker(A);
     fixture.removeWorker(A, expected);
   }
-  assertEquals(fixture.state.view.monitoringCounts().deaths, { load: 2 });
+  assertEquals(fixture.state.view.monitoringCounts().totals.get("load")?.deaths, 2);
 });

@@ -34,7 +34,8 @@ export function restoreCounters(
 export function clientFact(cs: ClientState | undefined): ClientFact | null {
   if (cs?.session?.isJournaled !== true) return null;
   const { proof, owner, host, seconds } = cs.session;
-  return { proof, owner, host, seconds, handled: cs.lastComplete };
+  const names = { jobName: cs.jobName, ownerName: cs.owner?.name ?? "" };
+  return { proof, owner, host, seconds, handled: cs.lastComplete, ...names };
 }
 
 /**
@@ -42,8 +43,11 @@ export function clientFact(cs: ClientState | undefined): ClientFact | null {
  * reconnect.
  */
 export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace: number | undefined): void {
-  for (const { id: [client], value: { proof, owner, host, seconds, handled } } of facts.of("client")) {
+  for (const { id: [client], value } of facts.of("client")) {
+    const { proof, owner, host, seconds, handled, jobName, ownerName = "" } = value;
     const cs = new ClientState(client, m.now, { proof, owner, host, seconds, isJournaled: true });
+    cs.jobName = jobName ?? cs.jobName;
+    cs.owner = owner === null ? null : { name: ownerName, identity: owner };
     cs.lastHandled = cs.lastAcknowledged = handled;
     cs.lastComplete = cs.lastDurable = handled;
     m.clients.set(client, cs);

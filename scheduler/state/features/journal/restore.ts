@@ -43,6 +43,7 @@ export function openJournal(
   restoreClients(m, facts, clientTtl);
   restoreWorkers(m, facts);
   m.takeAnswers(); // drops the events of these steps: no connection was made or broken
+  m.features.jobs.restore(facts);
   journal.isRestoring = true;
   restoreTasks(m, facts);
   journal.isRestoring = false;

@@ -37,6 +37,9 @@ export function restoreTasks(m: JournaledMachine, facts: StoredFacts): void {
   for (const page of pages) restoreOutcomes(m, page, byNumber);
   for (const { tasks, progress } of pages) tasks.forEach((ts, i) => restoreFlags(m, ts, progress, i));
   for (const page of pages) restoreAssignments(m, page);
+  for (const { tasks, progress: { countedIn, counters = [] } } of pages) {
+    countedIn?.forEach((index, i) => m.features.jobs.restoreTask(at(tasks, i), at(counters, index)));
+  }
 }
 
 function createTasks(m: JournaledMachine, page: TasksFact): TaskState[] {

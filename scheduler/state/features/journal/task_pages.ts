@@ -8,6 +8,7 @@ import { assert } from "../../../../internal/assert.ts";
 import type { FunctionHash } from "../../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../../protocol/messages/types/run_spec.ts";
 import type {
+  CounterFact,
   FactChange,
   ProgressFact,
   TaskHistoryFact,
@@ -16,6 +17,7 @@ import type {
 } from "../../model/journal_facts.ts";
 import type { TaskDetails } from "../../model/task_details.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
+import { counterFacts } from "../jobs/job_facts.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
 import { failureFact, optionsFact } from "./option_facts.ts";
 import { flagsOf } from "./result_facts.ts";
@@ -176,6 +178,7 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
 function progressOf(m: JournaledMachine, entries: readonly Entry[]): ProgressFact {
   const peers = new Distinct<readonly string[]>();
   const types = new Distinct<Uint8Array>();
+  const counters = new Distinct<readonly CounterFact[]>();
   const tasks = entries.map(({ ts }) => ts);
   const started = tasks.filter((ts) => m.features.limiters.of(ts)?.hasStarted(ts)).map(({ sequence }) =>
     sequence
@@ -193,6 +196,8 @@ function progressOf(m: JournaledMachine, entries: readonly Entry[]): ProgressFac
     peers: peers.values,
     types: types.values,
     ...started.length > 0 && { started },
+    countedIn: tasks.map((ts) => counters.indexOf(ts.counters, counterFacts)),
+    counters: counters.values,
   };
 }
 

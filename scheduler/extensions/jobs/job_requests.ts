@@ -1,0 +1,45 @@
+/** Answers the requests that list, show and cancel jobs. The scheduler's shell checks the caller's access. */
+
+import type { JobList } from "../../../protocol/messages/monitoring/jobs.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
+import type { Job } from "../../state/model/job.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
+import { cancelJob } from "./cancel_job.ts";
+
+/** The requests about jobs. */
+export class JobRequests implements Extension {
+  /** Handlers of requests, by operation. */
+  readonly requests: RequestHandlers = {
+    list_jobs: (m, { offset, limit, state }): JobList => {
+      const jobs = m.features.jobs.values().filter((job) => state === null || job.state === state).toArray();
+      jobs.sort((a, b) => Number(b.ended === null) - Number(a.ended === null) || b.number - a.number);
+      return { jobs: jobs.slice(offset, offset + limit).map((job) => job.summary()), total: jobs.length };
+    },
+    get_job: (m, { job }) => findJob(m, job).record(),
+    job_owner: (m, { job }) => {
+      const { id, owner } = findJob(m, job);
+      return { id, owner };
+    },
+    cancel_job: (m, { job: text, by }) => {
+      const job = findJob(m, text);
+      if (job.state === "running") cancelJob(m, job, by === "" ? "cancelled" : `cancelled by ${by}`);
+      return job.summary();
+    },
+  };
+}
+
+/**
+ * Returns the job with this id, name, or start of an id.
+ *
+ * @throws {RequestError} A `KeyError`, if there is none.
+ */
+export function findJob(m: SchedulerMachine, text: string): Job {
+  const job = m.features.jobs.find(text);
+  if (job !== undefined) return job;
+  throw new RequestError(
+    "KeyError",
+    `The scheduler has no job with the id or name ${JSON.stringify(text)}. "dask job list" shows the jobs ` +
+      "that it keeps",
+  );
+}

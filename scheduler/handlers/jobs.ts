@@ -1,0 +1,33 @@
+/** Handlers of the requests that list, show and cancel jobs. */
+
+import type { Refusals } from "../../security/live/refusals.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+import type { JobList, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
+import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
+import type { Named } from "../../protocol/messages/types/operation_table.ts";
+import type { Driver } from "../driver/driver.ts";
+import { jobFor } from "../driver/read_only_redaction.ts";
+import type { Job } from "../state/model/job.ts";
+import { checkMayCancel } from "../streams/authorization.ts";
+
+/** Returns the handlers by operation. */
+export function jobHandlers(
+  driver: Driver,
+  refusals: Refusals | undefined,
+): Handlers<Named<typeof JOB_REQUESTS>> {
+  return {
+    list_jobs: async (request, _comm, signal) => await driver.request(request, signal) as JobList,
+    get_job: async (request, comm, signal) =>
+      jobFor(comm, await driver.request(request, signal) as JobRecord),
+    cancel_job: async ({ op, job }, comm, signal) => {
+      const { id, owner } = await driver.request({ op: "job_owner", job }, signal) as Pick<
+        Job,
+        "id" | "owner"
+      >;
+      checkMayCancel(comm, id, owner, refusals);
+      const summary = await driver.request({ op, job: id, by: comm.tls?.peer.name ?? "" }, signal);
+      await driver.committed(signal);
+      return summary as JobSummary;
+    },
+  };
+}

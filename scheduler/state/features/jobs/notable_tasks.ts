@@ -1,0 +1,60 @@
+/** The tasks that a job's record names: its slowest runs and its first failures. */
+
+import { shortened } from "../../../../internal/shortened.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import { decodeError, type RemoteErrorInfo } from "../../../../protocol/values/errors/remote_error.ts";
+import { FAILURES_MAX, type Job, NAME_MAX, SLOWEST_MAX, type Tally } from "../../model/job.ts";
+import type { ErrorPayload } from "../../model/task_details.ts";
+
+/** Maximum characters of a kept error, and of each message in it. */
+const ERROR_MAX = 4000;
+const MESSAGE_MAX = 1000;
+
+/** Lists a run if it is among the job's slowest. */
+export function addRun( // hot: per task
+  job: Job,
+  tally: Tally,
+  key: Key,
+  worker: string,
+  seconds: number,
+  hasFailed: boolean,
+): void {
+  if (seconds <= (job.slowest[SLOWEST_MAX - 1]?.seconds ?? -1)) return;
+  const run = { key: keptKey(key), function: tally.name, worker, seconds, hasFailed };
+  const place = job.slowest.findLastIndex((other) => other.seconds >= seconds) + 1;
+  job.slowest = job.slowest.toSpliced(place, 0, run).slice(0, SLOWEST_MAX);
+}
+
+/** Lists a failure if it is among the job's first. Returns whether it is. */
+export function addFailure(
+  job: Job,
+  tally: Tally,
+  key: Key,
+  { worker, time, exception }: { worker: string; time: number; exception: ErrorPayload },
+): boolean {
+  if (job.failures.length >= FAILURES_MAX) return false;
+  const error = shortened(errorText(decodeError(exception)), ERROR_MAX);
+  job.failures = [...job.failures, { key: keptKey(key), function: tally.name, worker, time, error }];
+  return true;
+}
+
+/** Removes the failure of a task that runs again. Returns whether it was listed. */
+export function removeFailure(job: Job, key: Key): boolean {
+  const kept = keptKey(key);
+  const index = job.failures.findLastIndex((failure) => failure.key === kept);
+  if (index >= 0) job.failures = job.failures.toSpliced(index, 1);
+  return index >= 0;
+}
+
+function keptKey(key: Key): Key {
+  return key.length <= NAME_MAX ? key : shortened(keyText(key), NAME_MAX) as Key;
+}
+
+/** Returns an error's name, message, stack and causes. A long message leaves room for the stack. */
+function errorText({ name, message, stack = "", cause }: RemoteErrorInfo): string {
+  const head = `${name}: ${message}`;
+  const frames = stack.replace(head, "").replace(/^\n+/, "").trimEnd();
+  const causes = cause === undefined ? "" : `Caused by: ${errorText(cause)}`;
+  return [shortened(head, MESSAGE_MAX), frames, causes].filter(Boolean).join("\n");
+}

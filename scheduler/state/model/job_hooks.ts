@@ -1,0 +1,67 @@
+/** What the core and the extensions can do with jobs. `features/jobs/` implements it. */
+
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
+import type { ClientState } from "./client_state.ts";
+import type { Job, JobOrigin } from "./job.ts";
+import type { ErrorPayload } from "./task_details.ts";
+import type { TaskState } from "./task_state.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/**
+ * How a job's program has ended: with an exit code, if that is known, or without a trace, for this reason.
+ */
+export type ProgramEnd = { readonly exitCode: number | null } | { readonly lost: string };
+
+/** Keeps the records of jobs. The methods that return a job return undefined if there is none. */
+export interface JobHooks {
+  /** Returns the job that a client belongs to. A program has none before its first task. */
+  of(cs: ClientState): Job | undefined;
+  /** Returns the first running job that has submitted a task, or else the job of its submitter. */
+  ofTask(ts: TaskState): Job | undefined;
+  /** Returns the job of a program, also after that has left. */
+  ofProgram(program: ProgramId): Job | undefined;
+  /** Returns the job with this id, else the newest with this name, else the only one whose id begins so. */
+  find(text: string): Job | undefined;
+  /** Returns all jobs, oldest first. */
+  values(): MapIterator<Job>;
+  /** Returns the running jobs, oldest first. */
+  running(): MapIterator<Job>;
+
+  /** Opens a job. A detached one runs until it is closed or cancelled, whatever its clients do. */
+  open(origin: JobOrigin): Job;
+  /** Makes a new client, with the clients of its tasks, part of a job. */
+  attach(job: Job, cs: ClientState): void;
+  /** Records the exit code of a program that is not detached. Call it before its client is removed. */
+  noteExitCode(cs: ClientState, exitCode: number): void;
+  /** Records the end of a job's program, unless that is known. The job ends when no task of it is pending. */
+  close(job: Job, end: ProgramEnd): void;
+  /**
+   * Ends a running job as cancelled. The caller releases its tasks (`extensions/jobs/cancel_job.ts`).
+   *
+   * @param reason Such as `cancelled by alice`.
+   */
+  markCancelled(job: Job, reason: string): void;
+  /** Returns why a client may submit no more tasks; undefined if it may. */
+  refusal(cs: ClientState): string | undefined;
+
+  /**
+   * A client has submitted tasks, of which the `created` ones have not started yet.
+   *
+   * @param parent The Python task that has submitted them, through the client that its worker's tasks share.
+   */
+  submitted(
+    cs: ClientState,
+    created: readonly TaskState[],
+    known: readonly TaskState[],
+    parent?: Key | null,
+  ): void;
+  /** The scheduler has refused to create a task of the function `name`. */
+  refused(cs: ClientState, key: Key, name: string, error: ErrorPayload, parent?: Key | null): void;
+  /** A task has changed its state. */
+  taskMoved(ts: TaskState): void;
+  /** A run has ended, and its task has its new state. `seconds` is undefined if the duration is not known. */
+  taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void;
+  /** A client has left, and all keys that it wanted were released. */
+  clientLeft(cs: ClientState): void;
+}
