@@ -8,6 +8,7 @@
 
 import type { Key } from "../types/field_validators.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
+import type { FunctionTotals, JobId, JobSummary } from "./jobs.ts";
 
 /** A list of rows, stored as one array per field. All arrays have the same length. */
 type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
@@ -52,28 +53,12 @@ export interface ShownWorker {
   readonly silence: number;
 }
 
-/** Statistics of the tasks with one key prefix. */
-export interface ShownPrefix {
-  /** The prefix. */
-  readonly name: string;
-  /** Mean seconds that a task takes, -1 if unknown. */
-  readonly seconds: number;
-  /** Number of tasks that wait for dependencies, or have not started for another reason. */
-  readonly waiting: number;
-  /** Number of tasks that are ready and wait for a worker. */
-  readonly queued: number;
-  /** Number of tasks assigned to workers. */
-  readonly processing: number;
-  /** Number of assigned tasks that are running. */
+/** The tasks of one function in one job. */
+export interface ShownFunction extends FunctionTotals {
+  /** Id of the job. */
+  readonly job: JobId;
+  /** Number of the pending tasks that are running. */
   readonly running: number;
-  /** Number of results that are held. */
-  readonly memory: number;
-  /** Number of tasks that have finished, and whose results are no longer needed. */
-  readonly released: number;
-  /** Number of tasks that failed. */
-  readonly erred: number;
-  /** Number of failed runs that were retried. */
-  readonly retried: number;
 }
 
 /** A block of the task stream: one task run, or several short consecutive runs. */
@@ -122,15 +107,17 @@ export interface SlowRun {
   readonly worker: string;
   /** Duration in seconds; the time so far if the task is running. */
   readonly seconds: number;
+  /** Whether the run failed. */
+  readonly hasFailed: boolean;
   /** Whether the task is still running. */
   readonly isRunning: boolean;
 }
 
-/** An estimate of when all known tasks will have finished. */
+/** An estimate of when the tasks of all running jobs will have finished. */
 export interface TimeLeft {
   /** Number of tasks that have not finished. */
   readonly tasks: number;
-  /** Seconds that they will take; null if unknown, or if there are none. */
+  /** Seconds that they will take; null if unknown, if there are none, or if some can't run. */
   readonly seconds: number | null;
   /** Whether `seconds` leaves out tasks whose duration is unknown. */
   readonly isLowerBound: boolean;
@@ -170,7 +157,7 @@ export interface Present {
   readonly running: number;
   /** The runs that workers have reported as started, and that have not ended. */
   readonly openRuns: readonly OpenRun[];
-  /** The slowest runs of the functions that have tasks, the slowest first. */
+  /** The slowest runs of the jobs in {@linkcode Present.jobs}, the slowest first. */
   readonly slowest: readonly SlowRun[];
   /** Number of clients. */
   readonly clients: number;
@@ -178,10 +165,12 @@ export interface Present {
   readonly tasks: number;
   /** Work that waits because no worker can run it. */
   readonly waiting: readonly WaitingFacts[];
-  /** Number of task prefixes. {@linkcode Present.prefixes} lists only those with the most tasks. */
-  readonly prefixCount: number;
-  /** Task statistics by prefix. */
-  readonly prefixes: Columns<ShownPrefix>;
+  /** The first few running jobs, and the one that ended last unless another has started since. */
+  readonly jobs: readonly JobSummary[];
+  /** Number of the functions of those jobs. */
+  readonly functionCount: number;
+  /** Those functions, job by job; truncated if there are very many. */
+  readonly functions: Columns<ShownFunction>;
   /** Number of workers. */
   readonly workerCount: number;
   /** The workers in order of registration, truncated if there are very many. */

@@ -1,73 +1,76 @@
 /** Summarizes the current state of workers and tasks for the dashboard. */
 
-import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   Present,
-  ShownPrefix,
+  ShownFunction,
   ShownTotals,
   ShownWorker,
   SlowRun,
 } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/worker_load.ts";
 import { unrunnableByReason, unrunnableCount } from "../../state/features/stalls/unrunnable_tasks.ts";
-import type { TaskGroup } from "../../state/model/task_group.ts";
-import { State } from "../../state/model/task_state.ts";
+import { type Counter, type Job, SLOWEST_MAX } from "../../state/model/job.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { type RunStatistics, SLOWEST_MAX } from "./run_statistics.ts";
 import { runningTasks, type StartedTask, startedTasks } from "./running_tasks.ts";
 import type { TaskStreamBlocks } from "./task_stream_blocks.ts";
 
 /** Maximum number of workers that are listed. The totals cover all workers. */
 const WORKERS_MAX = 1000;
-/** Maximum number of task prefixes that are listed. */
-const PREFIXES_MAX = 50;
+/** Maximum numbers of jobs, and of their functions, that are listed. */
+const JOBS_MAX = 10;
+const FUNCTIONS_MAX = 200;
 /** Maximum number of distinct reasons listed for unrunnable tasks. Each task can have a different reason. */
 const REASONS_MAX = 5;
 
 /** Returns the current state of workers and tasks. */
 export function clusterSummary(
   m: SchedulerMachine,
-  statistics: RunStatistics,
   blocks: TaskStreamBlocks,
 ): Present {
   const activity = Array.from(m.workers.values(), (ws) => {
     const started = startedTasks(m, ws);
     return { ws, started, running: runningTasks(ws, started) };
   });
-  const runningByGroup = new Map<TaskGroup, number>();
-  for (const { running } of activity) {
-    for (const { group } of running) runningByGroup.set(group, (runningByGroup.get(group) ?? 0) + 1);
-  }
-  const prefixes = prefixesOf(m, statistics, runningByGroup);
+  const jobs = currentJobs(m);
+  const functions = functionsOf(jobs, activity.flatMap(({ running }) => [...running]));
   const workers = activity.slice(0, WORKERS_MAX).map(({ ws, running }) => shown(m, ws, running.size));
   return {
     time: m.now,
     running: activity.reduce((sum, { running }) => sum + running.size, 0),
     openRuns: activity.flatMap(({ ws, started }) => blocks.openRuns(ws, started, m.now)),
-    slowest: slowestOf(statistics, activity.flatMap(({ started }) => started)),
+    slowest: slowestOf(jobs, activity.flatMap(({ started }) => started)),
     clients: m.clients.size,
     tasks: m.tasks.size,
     waiting: waitingOf(m),
-    prefixCount: prefixes.length,
-    prefixes: columns(prefixes.slice(0, PREFIXES_MAX), NO_PREFIX),
+    jobs: jobs.map((job) => job.summary()),
+    functionCount: functions.length,
+    functions: columns(functions.slice(0, FUNCTIONS_MAX), NO_FUNCTION),
     workerCount: m.workers.size,
     workers: columns(workers, NO_WORKER),
   };
 }
 
 /** Returns the slowest runs, finished or not, the slowest first. */
-function slowestOf(statistics: RunStatistics, started: readonly StartedTask[]): SlowRun[] {
+function slowestOf(jobs: readonly Job[], started: readonly StartedTask[]): SlowRun[] {
   const open = started.map(({ ts, seconds }) => {
-    return { key: ts.key, worker: ts.processingOn?.name ?? "", seconds, isRunning: true };
+    return { key: ts.key, worker: ts.processingOn?.name ?? "", seconds, hasFailed: false, isRunning: true };
   });
-  return [...statistics.slowest(), ...open]
+  // Several jobs may list the run of a task that they share.
+  const ended = new Map(
+    jobs.flatMap(({ slowest }) => slowest).map(({ key, worker, seconds, hasFailed }) => {
+      return [`${seconds} ${key}`, { key, worker, seconds, hasFailed, isRunning: false }];
+    }),
+  );
+  return [...ended.values(), ...open]
     .sort((a, b) => b.seconds - a.seconds)
     .slice(0, SLOWEST_MAX)
-    .map((run) => ({ isRunning: false, ...run, text: keyText(run.key) }));
+    .map((run) => ({ ...run, text: keyText(run.key) }));
 }
 
 /** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
@@ -131,17 +134,18 @@ const NO_WORKER: ShownWorker = {
   returned: 0,
   silence: 0,
 };
-const NO_PREFIX: ShownPrefix = {
+const NO_FUNCTION: ShownFunction = {
+  job: "" as JobId,
   name: "",
-  seconds: -1,
-  waiting: 0,
-  queued: 0,
-  processing: 0,
+  pending: 0,
   running: 0,
-  memory: 0,
-  released: 0,
-  erred: 0,
+  done: 0,
+  failed: 0,
+  skipped: 0,
+  cancelled: 0,
   retried: 0,
+  runs: 0,
+  seconds: 0,
 };
 
 function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWorker {
@@ -167,33 +171,31 @@ function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWork
   };
 }
 
-/** Returns task counts by prefix, the largest prefix first. */
-function prefixesOf(
-  m: SchedulerMachine,
-  statistics: RunStatistics,
-  running: ReadonlyMap<TaskGroup, number>,
-): ShownPrefix[] {
-  const found = new StringMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
-  for (const group of m.groups.values()) {
-    const { name, counts } = group;
-    const sums = found.get(name) ?? { ...NO_PREFIX, name };
-    const count = (state: State) => counts[state] ?? 0;
-    sums.seconds = Math.max(sums.seconds, Number(statistics.meanSeconds(group).toPrecision(3)));
-    sums.waiting += count(State.WAITING) + count(State.NO_WORKER);
-    sums.queued += count(State.QUEUED);
-    sums.processing += count(State.PROCESSING);
-    sums.running += running.get(group) ?? 0;
-    sums.retried += statistics.retried(group);
-    sums.memory += count(State.MEMORY);
-    sums.released += count(State.RELEASED) + count(State.FORGOTTEN);
-    sums.erred += count(State.ERRED);
-    found.set(name, sums);
+/**
+ * Returns the running jobs, and the one that ended last unless another has started since. Those with pending
+ * tasks come first, and then the newer ones.
+ */
+function currentJobs(m: SchedulerMachine): Job[] {
+  const jobs = [...m.features.jobs.running()];
+  let last: Job | undefined;
+  for (const job of m.features.jobs.values()) {
+    if (job.ended !== null && job.ended >= (last?.ended ?? 0)) last = job;
   }
-  return [...found.values()].sort((a, b) => size(b) - size(a));
+  if (last !== undefined && jobs.every(({ started }) => started < (last.ended ?? 0))) jobs.push(last);
+  return jobs.sort((a, b) => Math.sign(b.pending) - Math.sign(a.pending) || b.number - a.number)
+    .slice(0, JOBS_MAX);
 }
 
-function size({ waiting, queued, processing, memory, released, erred }: ShownPrefix): number {
-  return waiting + queued + processing + memory + released + erred;
+/** Returns the counts of each function of each job. `running`: the tasks that are running. */
+function functionsOf(jobs: readonly Job[], running: Iterable<TaskState>): ShownFunction[] {
+  const counts = new Map<Counter, number>();
+  for (const { counters } of running) for (const one of counters) counts.set(one, (counts.get(one) ?? 0) + 1);
+  return jobs.flatMap(({ id, tallies }) =>
+    Array.from(
+      tallies.values(),
+      (tally) => ({ ...tally.totals(), job: id, running: counts.get(tally.pending) ?? 0 }),
+    )
+  );
 }
 
 function rounded(seconds: number): number {

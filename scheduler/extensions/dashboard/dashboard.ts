@@ -5,16 +5,15 @@
 
 import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
+import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { clusterSummary, totalsOf } from "./cluster_summary.ts";
-import { RunStatistics } from "./run_statistics.ts";
-import { isPlausible, TaskStreamBlocks } from "./task_stream_blocks.ts";
+import { TaskStreamBlocks } from "./task_stream_blocks.ts";
+import { TimeLeftEstimate } from "./time_left.ts";
 import { taskGraph } from "./task_graph.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -23,7 +22,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 /** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
   readonly #blocks = new TaskStreamBlocks();
-  readonly #statistics = new RunStatistics();
+  readonly #timeLeft = new TimeLeftEstimate();
   /** Time of the last sample; undefined before the first. The next one covers the interval since then. */
   #sampledAt: number | undefined;
   #finished = 0;
@@ -38,7 +37,7 @@ export class Dashboard implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     picture: (m) => this.#moment(m),
-    cluster_summary: (m) => clusterSummary(m, this.#statistics, this.#blocks),
+    cluster_summary: (m) => clusterSummary(m, this.#blocks),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { filter }) => taskList(m, filter),
     task_page: (m, { key }) => taskPage(m, resolveKey(m, key)),
@@ -61,22 +60,13 @@ export class Dashboard implements Extension {
     const run = steps.findLast(isComputation);
     this.#blocks.add(ws, ts.group.name, hasFailed, run, steps, m.now);
     if (hasFailed) this.#failed++;
-    else {
-      this.#finished++;
-      this.#statistics.addFinished(ts, ws, run === undefined ? 0 : run.stop - run.start);
-    }
+    else this.#finished++;
+    if (run !== undefined) this.#timeLeft.addRun(run.stop - run.start);
   }
 
   /** Records a failed run that will be retried. */
   taskRetried(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
-    if (this.#sampledAt === undefined) return;
     this.taskRan(m, ts, ws, message);
-    this.#statistics.addRetried(ts);
-  }
-
-  /** Forgets the statistics of a group. */
-  groupEnded(_m: SchedulerMachine, group: TaskGroup): void {
-    this.#statistics.remove(group);
   }
 
   /** Removes the worker's lanes from the task stream chart. */
@@ -96,7 +86,7 @@ export class Dashboard implements Extension {
       seconds,
       finished: this.#finished,
       failed: this.#failed,
-      left: this.#statistics.timeLeft(m, seconds),
+      left: this.#timeLeft.update(m, seconds),
       totals: totalsOf(m),
       runs: this.#blocks.take(m.workers.values(), m.now),
     };

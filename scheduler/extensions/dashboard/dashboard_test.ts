@@ -11,8 +11,9 @@ import type {
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fixture.ts";
-import { A, ALICE, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import {
+  namedGraph,
   taskErred,
   taskFinished,
   updateGraph,
@@ -29,8 +30,7 @@ function submit(
   fixture: ExtensionFixture,
   ...rows: (readonly [key: string, dependencies?: string[]])[]
 ): void {
-  const graph = rows.map(([key, dependencies = []]) => [key, dependencies, key.replace(/-.*/, "")] as const);
-  fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(graph, { workers: [A] })] });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [namedGraph(rows, { workers: [A] })] });
 }
 
 /** The first worker finishes a task after some seconds of work. Its clock may be `ahead`. */
@@ -92,9 +92,9 @@ Deno.test("Dashboard reports the current state of workers and tasks", () => {
   submit(fixture, ["load-1"], ["load-2"], ["sum-1", ["load-1", "load-2"]]);
   end(fixture, "load-1");
   const { present, moment: { totals } } = picture(fixture);
-  const { prefixes, workers } = present;
-  assertEquals([present.tasks, present.clients, prefixes.name], [3, 2, ["load", "sum"]]);
-  assertEquals([prefixes.memory, prefixes.processing, prefixes.waiting], [[1, 0], [1, 0], [0, 1]]);
+  const { functions, workers } = present;
+  assertEquals([present.tasks, present.clients, functions.name], [3, 2, ["load", "sum"]]);
+  assertEquals([functions.done, functions.running, functions.pending], [[1, 0], [1, 0], [1, 1]]);
   assertEquals([workers.address, workers.processing, workers.results], [[A, B], [1, 0], [1, 0]]);
   assertEquals([totals.workers, totals.threads, totals.processing, totals.limit], [2, 2, 1, 2000]);
 });
@@ -108,9 +108,9 @@ Deno.test("Dashboard marks and counts a failed attempt that is retried, however 
     fixture.now += 0.0002;
     end(fixture, key, 0.0001, fails);
   }
-  const { moment: { runs, failed }, present: { prefixes } } = picture(fixture);
+  const { moment: { runs, failed }, present: { functions } } = picture(fixture);
   assertEquals([runs.name.map((i) => runs.names[i]), runs.count, failed], [["get", "!get"], [2, 1], 1]);
-  assertEquals([prefixes.retried, prefixes.erred, prefixes.memory], [[1], [0], [2]]);
+  assertEquals([functions.retried, functions.failed, functions.done], [[1], [0], [2]]);
 });
 
 Deno.test("Dashboard gives runs that overlap a lane each, also in one thread", () => {
@@ -134,9 +134,10 @@ Deno.test("Dashboard counts the same tasks as running in all panels, and lists t
   const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
   fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "sum-1": 2, "load-2": 6 } });
   fixture.now += 1;
-  const { running, prefixes, workers, openRuns, slowest } = picture(fixture).present;
+  const { running, functions, workers, openRuns, slowest } = picture(fixture).present;
   assertEquals([running, workers.running, workers.processing], [1, [1, 0], [2, 0]]);
-  assertEquals([prefixes.name, prefixes.running, prefixes.seconds[0]], [["load", "sum"], [0, 1], 4]);
+  assertEquals([functions.name, functions.running], [["load", "sum"], [0, 1]]);
+  assertEquals([functions.seconds, functions.runs], [[8, 0], [2, 0]]);
   assertEquals(openRuns, [{ lane: `${A} · 1`, name: "sum", length: 3000 }]);
   assertEquals(slowest.map(({ text, seconds, isRunning }) => [text, seconds, isRunning]), [
     ["load-2", 7, false],
@@ -170,6 +171,47 @@ Deno.test("Dashboard estimates the time left from each function's duration and t
   fixture.now += 20;
   end(fixture, "long-1", 10);
   assertEquals(left(), { tasks: 3, seconds: 2 * (2 + 10 + 10), isLowerBound: false });
+});
+
+Deno.test("Dashboard gives no time left while some tasks can't run", () => {
+  const stoppers: Record<string, (fixture: ExtensionFixture) => void> = {
+    "a missing resource": (fixture) => {
+      const graph = namedGraph([["load-9"]], { resources: { GPU: 1 } });
+      fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+    },
+    "no workers": (fixture) => {
+      for (const worker of [A, B]) fixture.handle({ op: "remove-worker", worker, stimulusId: "died" });
+    },
+  };
+  for (const [cause, stop] of Object.entries(stoppers)) {
+    const fixture = new ExtensionFixture();
+    picture(fixture);
+    submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+    fixture.now += 5;
+    end(fixture, "load-1", 5);
+    assertEquals(picture(fixture).moment.left.seconds, 10, cause);
+    stop(fixture);
+    fixture.now += 5;
+    assertEquals(picture(fixture).moment.left.seconds, null, cause);
+  }
+});
+
+Deno.test("Dashboard keeps the last job with its failed runs, until another starts", () => {
+  const fixture = new ExtensionFixture();
+  submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+  end(fixture, "load-1", 4);
+  end(fixture, "load-2", 6, true);
+  fixture.handle({ op: "remove-client", client: ALICE, closedGracefully: true });
+  const { jobs, functions, slowest } = picture(fixture).present;
+  assertEquals([jobs.map(({ state }) => state), functions.job], [["failed"], [jobs[0]?.id]]);
+  assertEquals([functions.done, functions.failed, functions.cancelled], [[1], [1], [1]]);
+  assertEquals(slowest.map(({ text, hasFailed }) => [text, hasFailed]), [["load-2", true], [
+    "load-1",
+    false,
+  ]]);
+  fixture.now += 1;
+  fixture.handle({ op: "client-messages", client: BOB, messages: [updateGraph([["sum-1"]])] });
+  assertEquals(picture(fixture).present.jobs.map(({ state }) => state), ["running"]);
 });
 
 Deno.test("Dashboard finds tasks, and has a page for each", () => {

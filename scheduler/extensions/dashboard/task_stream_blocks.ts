@@ -7,7 +7,7 @@
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { OpenRun, ShownRuns } from "../../../protocol/messages/monitoring/dashboard_data.ts";
-import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
+import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import type { StartedTask } from "./running_tasks.ts";
 
@@ -25,11 +25,6 @@ const NAMES_MAX = 200;
 const OTHERS = "(others)";
 /** Maximum number of `startstops` entries that are drawn per run. */
 const STEPS_MAX = 10;
-/**
- * Maximum plausible duration, in seconds, of one step of a task run (a transfer or the computation). The
- * durations that workers report are not trusted.
- */
-const SECONDS_MAX = 1e6;
 
 /**
  * If a task run is reported this number of seconds later than is usual for its worker, a clock is assumed to
@@ -66,11 +61,6 @@ interface Block {
   /** Duration of the longest run, which gives the block its name. */
   longest: number;
   count: number;
-}
-
-/** Whether a step that a worker reported has a plausible duration. */
-export function isPlausible({ start, stop }: StartStop): boolean { // hot: per task
-  return stop - start >= 0 && stop - start < SECONDS_MAX;
 }
 
 /** Accumulates blocks between two samples. */

@@ -61,6 +61,16 @@ export function updateGraph(
   };
 }
 
+/** Makes `update-graph` in which each task calls the function that its key names: `load` for `load-1`. */
+export function namedGraph(
+  specs: readonly (readonly [key: string, dependencies?: readonly string[]])[],
+  annotations: GraphAnnotations = {},
+): UpdateGraph {
+  const rows = specs.map(([key, dependencies = []]) => [key, dependencies, key.replace(/-.*/, "")] as const);
+  const bodies = Object.fromEntries(rows.map(([, , name]) => [name, encodeMsgpack({ name })]));
+  return updateGraph(rows, annotations, bodies);
+}
+
 /** A task of a Python graph: its key, the keys that it depends on, and its annotations. */
 export type PythonRowSpec = readonly [
   key: string,

@@ -1,0 +1,76 @@
+/** Estimates when the running jobs will have finished, from their records. */
+
+import { Throughput } from "../../../internal/throughput.ts";
+import type { TimeLeft } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import { unrunnableCount } from "../../state/features/stalls/unrunnable_tasks.ts";
+import type { Tally } from "../../state/model/job.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
+import { startedTasks } from "./running_tasks.ts";
+
+/** Seconds of work before the first estimate. A job's first moments say little about its pace. */
+const WARM_UP_SECONDS = 4;
+
+/**
+ * The estimate: the remaining work, divided by the rate at which work was done lately. Work is measured in
+ * seconds of run time, because the tasks of different functions differ in length. The rate is measured, so it
+ * reflects rate limits, transfers and overhead.
+ */
+export class TimeLeftEstimate {
+  /** Total seconds of the runs that have ended. */
+  #endedSeconds = 0;
+  /** Seconds of work done at the last estimate, including that of tasks that were still running. */
+  #workDone = 0;
+  /** Seconds of work done per second, since the cluster was last idle or stuck. */
+  #rate = new Throughput();
+  /** Seconds since the cluster was last idle or stuck. */
+  #busySeconds = 0;
+
+  /** Notes that a run has ended after `seconds`. */
+  addRun(seconds: number): void { // hot: per task
+    this.#endedSeconds += seconds;
+  }
+
+  /** Returns the estimate. It must be called regularly; `elapsed` is the seconds since the last call. */
+  update(m: SchedulerMachine, elapsed: number): TimeLeft {
+    let [tasks, work, isLowerBound] = [0, 0, false];
+    for (const job of m.features.jobs.running()) {
+      tasks += job.pending;
+      for (const tally of job.tallies.values()) {
+        work += tally.pending.size * meanSeconds(tally);
+        isLowerBound ||= tally.pending.size > 0 && tally.runs === 0;
+      }
+    }
+    let done = this.#endedSeconds;
+    for (const ws of m.workers.values()) {
+      for (const { ts, seconds } of startedTasks(m, ws)) {
+        done += seconds;
+        for (const { tally, outcome } of ts.counters) {
+          if (outcome === "pending") work -= Math.min(seconds, meanSeconds(tally));
+        }
+      }
+    }
+    // A running task may be cancelled, or lose its worker. Count its work anyway, so that the count grows.
+    this.#endedSeconds += Math.max(this.#workDone - done, 0);
+    this.#workDone = Math.max(this.#workDone, done);
+    const isBusy = tasks > 0 && !isStuck(m);
+    if (!isBusy) this.#rate = new Throughput();
+    this.#rate.add(m.now, this.#workDone);
+    this.#busySeconds = isBusy ? this.#busySeconds + elapsed : 0;
+    const isKnown = work > 1e-9 && this.#busySeconds >= WARM_UP_SECONDS;
+    const seconds = isKnown ? this.#rate.secondsFor(work) : undefined;
+    return { tasks, seconds: seconds === undefined ? null : Math.ceil(seconds), isLowerBound };
+  }
+}
+
+function meanSeconds({ runs, seconds }: Tally): number {
+  return runs === 0 ? 0 : seconds / runs;
+}
+
+/** Whether some tasks can't run until a worker joins or resumes, or until their client reconnects. */
+function isStuck(m: SchedulerMachine): boolean {
+  return unrunnableCount(m) > 0 ||
+    m.pools.some(({ queued, running }) => queued.size > 0 && running.size === 0) ||
+    m.clients.values().some((cs) =>
+      cs.reconnectDeadline !== null && (m.features.jobs.of(cs)?.pending ?? 0) > 0
+    );
+}
