@@ -197,6 +197,23 @@ Deno.test("Progress ends with the first task that fails, or is cancelled", () =>
   assertEquals(fixture.machine.extensions.watched.size, 0);
 });
 
+Deno.test("Progress counts as done what the job's record does, also if it begins after a failure", () => {
+  const fixture = new ExtensionFixture();
+  submit(fixture, ["x-1"], ["x-2"], ["x-3"], ["y", ["x-1", "x-2", "x-3"], "g"]);
+  fixture.send(ALICE, { op: "client-releases-keys", keys: ["x-1", "x-2", "x-3"], client: ALICE });
+  finish(fixture, "x-1");
+  fail(fixture, "x-2");
+  const id = fixture.askItself({
+    op: "progress_begin",
+    keys: ["y" as Key],
+    complete: true,
+    by: null,
+  }) as number;
+  const { all, remaining } = fixture.askItself({ op: "progress_read", id }) as ProgressReport;
+  const [job] = fixture.machine.features.jobs.values();
+  assertEquals([all, remaining, job?.summary().tasks.done], [4, 3, 1]);
+});
+
 Deno.test("SchedulerView.dump has the fields and descriptions of Dask's", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["x-1"], ["y", ["x-1"], "g"]);

@@ -8,6 +8,7 @@ import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
+import { isDone } from "../../state/features/jobs/task_counts.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
@@ -127,7 +128,8 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
   // Ignore failed tasks that the tracked tasks no longer need. Such a task was used as an input, and failed
   // only later, when it was recomputed.
   const first = [...open.failed].find((ts) => found.has(ts));
-  if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
+  // A failure has released the other inputs, whether or not they had run. Their jobs know which.
+  if (first !== undefined) { for (const ts of found) if (failed.has(ts) || !isDone(ts)) left.add(ts); }
   const groups = new Map(Array.from(found, (ts) => [ts, groupOf(m, ts, by)]));
   const all: Record<string, number> = Object.create(null);
   const remaining: Record<string, number> = Object.create(null);
@@ -167,8 +169,7 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
   const failed = new Set<TaskState>();
   const stack = [...tasks];
   for (let ts = stack.pop(); ts !== undefined; ts = stack.pop()) {
-    const isDone = ts.whoHas.size > 0 || ts.hasOnlyCopy || ts.isDeferred;
-    if (found.has(ts) || (!complete && isDone)) continue;
+    if (found.has(ts) || (!complete && ts.hasResult)) continue;
     if (ts.failure !== null) {
       failed.add(ts);
       if (!complete) continue;

@@ -37,6 +37,11 @@ export function counterIn(job: Job, ts: TaskState): Counter | undefined {
   return ts.counters.find(({ tally }) => tally.job === job);
 }
 
+/** Whether a task counts as done, also if its result has been freed since. */
+export function isDone(ts: TaskState): boolean {
+  return ts.hasResult || ts.counters.some(({ outcome }) => outcome === "done");
+}
+
 /** Returns the running jobs that count a task. */
 export function jobsOf(ts: TaskState): Job[] {
   return ts.counters.flatMap(({ tally }) => tally.job ?? []);
