@@ -202,7 +202,8 @@ export class Jobs implements JobHooks, Feature {
     if (addFailure(job, tally, key, { worker, time, exception })) this.#storeFailures(job);
   }
 
-  taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void { // hot: per task
+  // hot: per task
+  taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void {
     for (const { tally } of ts.counters) {
       const { job } = tally;
       if (job === null) continue;
