@@ -159,7 +159,8 @@ function mayChange(ts: TaskState): boolean { // hot: per task
 }
 
 /** While commits fail, warns a client ahead of the report of a result that a restart could change. */
-export function markIfUncommitted(m: SchedulerMachine, ts: TaskState, cs: ClientState): void { // hot: per task
+// hot: per task
+export function markIfUncommitted(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   const { journal } = m;
   if (journal?.refusal === undefined || cs.session?.isJournaled !== true || !mayChange(ts)) return;
   m.outbox.sendToClient(cs, { op: "uncommitted", key: ts.key, epoch: journal.epoch });
