@@ -34,6 +34,7 @@ import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
 import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import { RunSpans } from "./task/run_spans.ts";
+import { WaitMeter } from "./task/wait_meter.ts";
 import { SeriesLimits } from "./task/series_limits.ts";
 import { CHECKS, SHARED_CHECKS } from "./guards/cancellation_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
@@ -112,6 +113,7 @@ export class TaskLoop<Large> {
   readonly #settings: TaskSettings;
   readonly #functions: FunctionCache;
   readonly #outcomes: OutcomeBatch<Large>;
+  readonly #meter: WaitMeter;
   readonly #spans = RunSpans.open();
   /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
   readonly #series: SeriesLimits | undefined;
@@ -154,6 +156,7 @@ export class TaskLoop<Large> {
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
     this.#functions = new FunctionCache(loopChecks ? texts : undefined);
     this.tasks = new ActiveTasks(parts.slots, parts.settings, this);
+    this.#meter = new WaitMeter(this.tasks.origin);
     callImportedBy(callLater);
     shareCapturedBy((values) => {
       const run = this.tasks.caller();
@@ -285,7 +288,8 @@ export class TaskLoop<Large> {
         continue;
       }
       if (this.#outcomes.size > 0 && (run.fn === undefined || run.fn.mayOutlast(BATCH_MS))) this.flush();
-      this.#begin(run);
+      if (this.tasks.asyncCount === 0) this.#begin(run);
+      else this.#beginOverlapping(run);
       if (run.fn?.onlyReads !== true) {
         this.#parts.inputs.noteOtherCode();
         this.#mayHaveReplaced = true;
@@ -374,6 +378,12 @@ export class TaskLoop<Large> {
     }
   }
 
+  #beginOverlapping(run: TaskRun): void {
+    this.#meter.noteOverlap(run);
+    this.#begin(run);
+    this.#meter.exclude(run.start);
+  }
+
   /** Calls the task's function, once the classes that its arguments may have are loaded. */
   #callWithClasses(run: TaskRun): unknown { // hot: per task
     const classes = classesOf(functionOf(run));
@@ -402,18 +412,24 @@ export class TaskLoop<Large> {
     (run.hasSeceded ? this.tasks.seceded : this.tasks.awaited).add(run);
     this.tasks.noteRunner();
     this.#isAlone = run.isAlone && !run.hasSeceded;
-    if (this.tasks.asyncCount === 1) onAwait(true);
     const since = now();
+    if (this.tasks.asyncCount === 1) {
+      onAwait(true);
+      this.#meter.noteFirst(run, since);
+    }
     try {
       try {
         const value = await promise;
         if (run.clientEnd !== undefined) await this.#finishClients(run);
         if (run.isEnded) return; // `failAwaited` has already failed the task
-        run.waited = now() - since;
+        const settled = now();
+        run.waited = this.#meter.waitOf(run, since, settled);
         this.#succeed(run, value);
+        if (this.tasks.asyncCount > 1) this.#meter.exclude(settled);
       } catch (error) {
         if (run.clientEnd !== undefined) await this.#finishClients(run).catch(() => {}); // `error` came first
         if (run.isEnded) return;
+        this.#meter.waitOf(run, since, now()); // or another task would be charged for its computing
         this.#fail(run, error);
       }
       this.#forgetAwaited(run);
@@ -439,7 +455,10 @@ export class TaskLoop<Large> {
       if (this.tasks.seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(run);
     } else this.tasks.seceded.delete(run);
     this.tasks.noteEnded(run);
-    if (this.tasks.asyncCount === 0) this.#parts.onAwait(false);
+    if (this.tasks.asyncCount === 0) {
+      this.#meter.unhook();
+      this.#parts.onAwait(false);
+    }
     // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
     // rerun or was long, because a user's timer may block the thread before the next flush.
     const isUrgent = this.#settings.keepsState || now() - run.start > UNBATCHED_MS;

@@ -65,8 +65,10 @@ export class TaskRun {
   start = 0;
   /** Time at which the arguments were decoded and the function was called. */
   called = 0;
-  /** Milliseconds spent awaiting the task's promise. */
+  /** Milliseconds for which the task's promise was pending, and the task did not compute. */
   waited = 0;
+  /** Milliseconds that its continuations have run, as far as a `WaitMeter` has timed them. */
+  resumedMs = 0;
   /** Whether the task's outcome is known. */
   isEnded = false;
   /** The stored results of which the task has views, by buffer. */
