@@ -230,12 +230,15 @@ export class WorkerDriver {
   }
 
   /**
-   * Maps each task that a thread has really begun, and that is not cancelled, to the seconds since then. The
-   * scheduler's rate limits rely on these times.
+   * Maps each task that is really in progress in a thread, and is not cancelled, to the seconds since it
+   * began. The scheduler's rate limits and its count of running tasks rely on this.
    */
   started(): Record<Key, number> {
     const started = Object.keys(this.executing()).flatMap((key) => {
-      const seconds = this.executor.runningFor(key as Key) ?? this.#parts.actors.runningFor(key as Key);
+      const own = this.executor.isInProgress?.(key as Key) === false
+        ? undefined
+        : this.executor.runningFor(key as Key);
+      const seconds = own ?? this.#parts.actors.runningFor(key as Key);
       return seconds === undefined ? [] : [[key, Math.max(seconds, 0)]];
     });
     return Object.fromEntries(started);

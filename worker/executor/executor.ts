@@ -103,7 +103,7 @@ export interface ExecutionSuccess {
   readonly stop: number;
   /** Seconds of the run spent decoding the arguments. Default: 0. */
   readonly deserialize?: number;
-  /** Seconds of the run spent awaiting the task's promise. Default: 0. */
+  /** Seconds of the run in which an asynchronous task did not compute. Default: 0. */
   readonly waited?: number;
   /** Seconds of the run spent encoding the result. Default: 0. */
   readonly serialize?: number;
@@ -198,6 +198,8 @@ export interface Executor extends AsyncDisposable {
   withdraw(keys: readonly Key[]): void;
   /** Seconds since a request began to run; `undefined` if it has not begun. */
   runningFor(key: Key): number | undefined;
+  /** Whether a request is known to have begun, and not to have ended. Default: `runningFor` tells that. */
+  isInProgress?(key: Key): boolean;
   /**
    * Asks a request to stop, which aborts the signal of `currentTask()`. Whatever the task returns afterwards,
    * its outcome is `"withdrawn"` if it was cancelled, and a `TaskTimeoutError` if it timed out. A request

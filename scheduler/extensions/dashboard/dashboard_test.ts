@@ -315,3 +315,19 @@ Deno.test("Dashboard counts all tasks that can't run, and gives a few of the rea
   need(100, 12_000);
   assertEquals(counts(), [9970, 1, 1, 1, 1, 2056]);
 });
+
+Deno.test("Dashboard counts as many tasks of each function as running as the worker has reported", () => {
+  const fixture = new ExtensionFixture();
+  const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
+  const report = (executing: Record<string, number>) =>
+    fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing });
+  const running = () => picture(fixture).present.running;
+  submit(fixture, ["train-1"], ["load-1"], ["load-2"]);
+  assertEquals(running(), 0, "assigned tasks may wait for a resource");
+  report({ "load-1": 0.01 });
+  assertEquals(running(), 1);
+  end(fixture, "load-1");
+  assertEquals(running(), 1, "the next short task has taken its place");
+  end(fixture, "load-2");
+  assertEquals(running(), 0, "a task of another function has not");
+});

@@ -3,6 +3,7 @@
  */
 
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
+import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -27,17 +28,24 @@ export function startedTasks(m: SchedulerMachine, ws: WorkerState): StartedTask[
 }
 
 /**
- * Returns the tasks that are running on a worker. Workers report their running tasks only in heartbeats, and
- * most tasks are shorter than the time between two. So the other threads are assumed to have started the
- * tasks that were assigned first, among those whose inputs are on the worker.
+ * Returns the tasks that are running on a worker: as many of each group as it reported in its last heartbeat,
+ * while it has that many. Most tasks are shorter than the time between two heartbeats, so one that has ended
+ * since is replaced by the next of its group.
  */
 export function runningTasks(ws: WorkerState, started: readonly StartedTask[]): Set<TaskState> {
-  const running = new Set([...ws.longRunning, ...started.map(({ ts }) => ts)]);
-  if (ws.status !== "running") return running;
-  for (const ts of ws.processing) {
-    if (running.size >= ws.nthreads + ws.longRunning.size) break;
-    const lacksInput = ws.needsWhat.size > 0 && ts.dependencies.values().some((dts) => ws.needsWhat.has(dts));
-    if (!lacksInput) running.add(ts);
+  const running = new Set(started.map(({ ts }) => ts));
+  const ended = new Map<TaskGroup, number>();
+  for (const group of ws.executingGroups) ended.set(group, (ended.get(group) ?? 0) + 1);
+  for (const { group } of running) ended.set(group, (ended.get(group) ?? 0) - 1);
+  const most = Math.min(ws.executingGroups.length, ws.nthreads + ws.longRunning.size);
+  for (const ts of ws.status === "running" ? ws.processing : []) {
+    if (running.size >= most) break;
+    const count = ended.get(ts.group) ?? 0;
+    if (count <= 0 || running.has(ts) || ts.dependencies.values().some((dts) => ws.needsWhat.has(dts))) {
+      continue;
+    }
+    running.add(ts);
+    ended.set(ts.group, count - 1);
   }
   return running;
 }

@@ -251,6 +251,7 @@ export function heartbeatWorker(
   ws.lastSeen = m.now;
   ws.metrics = metrics;
   ws.executing = executing;
+  ws.executingGroups = Object.keys(executing).flatMap((key) => m.tasks.get(key as Key)?.group ?? []);
   ws.reportedAt = m.now;
   noteMemory(m, ws);
   for (const key in executing) {

@@ -1,5 +1,6 @@
 /** The scheduler's record of one worker (`distributed/scheduler.py`, `WorkerState`). */
 
+import type { TaskGroup } from "./task_group.ts";
 import type { Departure } from "../../../protocol/messages/monitoring/worker_departure.ts";
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
@@ -213,6 +214,8 @@ export class WorkerState {
   metrics: WorkerMetrics | null;
   /** Seconds that each of its tasks had run at its last heartbeat. */
   executing: Readonly<Record<string, number>> = {};
+  /** The group of each of those tasks, which may have ended and been forgotten since. */
+  executingGroups: readonly TaskGroup[] = [];
   /** Time of the last heartbeat, in seconds since the epoch. */
   reportedAt: number;
   /** Process memory that does not hold results. */

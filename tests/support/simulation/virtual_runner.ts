@@ -238,6 +238,10 @@ export class VirtualRunner implements RunnerHandle {
     return run && this.#settings.clock.time() - run.start;
   }
 
+  isInProgress(task: Task): boolean {
+    return this.#runs.has(task.slot) && !this.hasFinished(task);
+  }
+
   hasFinished({ slot }: Task): boolean {
     return this.#isThread && this.#states[slot] === SlotState.finished;
   }

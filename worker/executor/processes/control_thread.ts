@@ -79,7 +79,7 @@ function relay(
       const pieces = [new Uint8Array(head.buffer), new Uint8Array([0x80]), new Uint8Array(body.buffer)];
       write((bytes) => stdout.writeSync(bytes), lock, pieces);
     };
-    let [sentSeconds, sentBytes] = [0, 0];
+    let [sentSeconds, sentBytes, sentBegun] = [0, 0, 0];
     setInterval(() => {
       const { rss } = memoryUsage();
       if (memoryBytes > 0 && rss > memoryBytes) {
@@ -89,10 +89,11 @@ function relay(
       }
       const { user, system } = process.cpuUsage();
       const seconds = (user + system) / 1e6;
+      const begun = states.reduce((count, state) => count + Number(state === SlotState.begun), 0);
       // An idle process sends no reports.
-      if (seconds < sentSeconds + 0.1 && Math.abs(rss - sentBytes) < 4e6) return;
-      [sentSeconds, sentBytes] = [seconds, rss];
-      send(IpcKind.usage, [rss, seconds]);
+      if (seconds < sentSeconds + 0.1 && Math.abs(rss - sentBytes) < 4e6 && begun === sentBegun) return;
+      [sentSeconds, sentBytes, sentBegun] = [seconds, rss, begun];
+      send(IpcKind.usage, [rss, seconds, begun]);
     }, pollMs);
     let reads = 0;
     const reader = new Reader(async (view, isLarge) => {

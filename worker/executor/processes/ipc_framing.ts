@@ -26,7 +26,7 @@ export const IpcKind = {
   stop: 3,
   /** From the relay, when the memory limit is exceeded: resident bytes, and the slot of the running task. */
   tooLarge: 2,
-  /** From the relay: bytes of memory and seconds of processor time that the process uses. */
+  /** From the relay: the process's bytes of memory, seconds of processor time, and tasks in progress. */
   usage: 4,
 } as const;
 

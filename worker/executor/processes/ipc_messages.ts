@@ -47,6 +47,8 @@ export type ProcessReport =
     readonly op: "usage";
     /** Memory and CPU time of the process. */
     readonly usage: ProcessUsage;
+    /** Number of tasks in progress. */
+    readonly begun: number;
   };
 
 /** Encodes a batch of tasks. */
@@ -154,8 +156,8 @@ export function reportFrom(given: IpcMessage): ProcessReport {
       return { op: "too-large", bytes, slot };
     }
     case IpcKind.usage: {
-      const [memory = 0, cpuSeconds = 0] = numbers();
-      return { op: "usage", usage: { memory, cpuSeconds } };
+      const [memory = 0, cpuSeconds = 0, begun = 0] = numbers();
+      return { op: "usage", usage: { memory, cpuSeconds }, begun };
     }
     case IpcKind.tasks:
       return taskReport(recordOf(given), given.buffers);

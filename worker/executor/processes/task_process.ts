@@ -62,6 +62,8 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
   readonly #stages = new Uint8Array(SLOTS);
   /** `performance.now()` when the task in each slot reached its stage; for `begun`, at the latest. */
   readonly #times = new Float64Array(SLOTS);
+  /** Number of tasks that were in progress at the relay's last report. */
+  #begunCount = 0;
   /** Number of batches that are still being written. */
   #piping = 0;
   /** Resident bytes if the process exceeded its memory limit; else 0. */
@@ -140,6 +142,13 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     this.#times[slot] = Math.max(this.#times[slot] ?? 0, time);
   }
 
+  /** Tasks start in order. A further one can start only if those before it await, which the relay reports. */
+  isInProgress(task: Task): boolean {
+    if (this.runningFor(task) === undefined) return false;
+    if (this.#options.settings.tasksPerThread === 1) return true;
+    return this.runner.tasks[Symbol.iterator]().take(this.#begunCount || 1).some((one) => one === task);
+  }
+
   hasFinished(): boolean {
     return false;
   }
@@ -213,6 +222,7 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
       case "usage": {
         const seconds = (performance.now() - this.#startedAt) / 1000;
         this.usage = plausibleUsage(report.usage, this.usage, this.#maxMemory, seconds);
+        this.#begunCount = report.begun >= 0 ? report.begun : 0;
         return;
       }
       case "secede": {

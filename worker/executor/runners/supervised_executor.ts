@@ -41,6 +41,8 @@ export interface RunnerHandle {
   poll(): Observation;
   /** Seconds since a task began to run; undefined if it has not. */
   runningFor(task: Task): number | undefined;
+  /** Whether a task is known to have begun, and not to have ended. */
+  isInProgress(task: Task): boolean;
   /** Whether a task is known to have ended, and its outcome is on its way. */
   hasFinished(task: Task): boolean;
   /** Forgets functions. Tasks that were sent before still have them. */
@@ -149,6 +151,11 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
   runningFor(key: Key): number | undefined {
     const task = this.supervisor.task(key);
     return task?.runner && this.handles.get(task.runner)?.runningFor(task);
+  }
+
+  isInProgress(key: Key): boolean {
+    const task = this.supervisor.task(key);
+    return task?.runner !== undefined && this.handles.get(task.runner)?.isInProgress(task) === true;
   }
 
   interrupt(key: Key, reason: StopReason): void {

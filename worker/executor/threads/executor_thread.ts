@@ -155,6 +155,10 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
     return Math.max(performance.now() - this.zeroAt - (this.#slots.begins[slot] ?? 0), 0) / 1000;
   }
 
+  isInProgress({ slot }: Task): boolean {
+    return Atomics.load(this.#slots.states, slot) === SlotState.begun;
+  }
+
   hasFinished({ slot }: Task): boolean {
     return Atomics.load(this.#slots.states, slot) === SlotState.finished;
   }
