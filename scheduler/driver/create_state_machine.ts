@@ -18,6 +18,7 @@ import { PerformanceMetrics } from "../extensions/diagnostics/performance_metric
 import { Progress } from "../extensions/diagnostics/progress.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
+import { JobOutputs } from "../extensions/jobs/job_outputs.ts";
 import { JobRequests } from "../extensions/jobs/job_requests.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
 import { NoWorkersTimeout } from "../extensions/no_workers/no_workers_timeout.ts";
@@ -77,6 +78,7 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     functions,
     new ProgramNotices(),
     new JobRequests(),
+    new JobOutputs(),
     new Semaphores(),
     new MultiLocks(),
     new Events(),

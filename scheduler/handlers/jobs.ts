@@ -2,7 +2,7 @@
 
 import type { Refusals } from "../../security/live/refusals.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
-import type { JobList, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
+import type { JobList, JobOutput, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
 import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Driver } from "../driver/driver.ts";
@@ -19,6 +19,11 @@ export function jobHandlers(
     list_jobs: async (request, _comm, signal) => await driver.request(request, signal) as JobList,
     get_job: async (request, comm, signal) =>
       jobFor(comm, await driver.request(request, signal) as JobRecord),
+    get_job_output: async (request, _comm, signal) => {
+      const output = await driver.request(request, signal) as JobOutput;
+      await driver.committed(signal); // or a restart could give the position `next` to another line
+      return output;
+    },
     cancel_job: async ({ op, job }, comm, signal) => {
       const { id, owner } = await driver.request({ op: "job_owner", job }, signal) as Pick<
         Job,

@@ -5,11 +5,12 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
+import { shortened } from "../../internal/shortened.ts";
 import type { JobId, JobLine } from "../../protocol/messages/monitoring/jobs.ts";
 import {
-  keptText,
-  OUTPUT_CHARACTERS_MAX,
-  OUTPUT_LINES_MAX,
+  LINE_CHARACTERS_MAX,
+  lineSize,
+  OUTPUT_SIZE_MAX,
   type OutputLine,
   type ProgramOutput,
 } from "../../protocol/messages/streams/job_output.ts";
@@ -23,7 +24,8 @@ export class ProgramOutputSender {
   readonly #clock: Clock;
   readonly #send: (message: ProgramOutput) => void;
   readonly #kept = new Fifo<OutputLine>();
-  #characters = 0;
+  /** Sum of {@linkcode lineSize} over the kept lines. */
+  #size = 0;
   #written = 0;
   /** Number of lines that were sent or dropped. */
   #sent = 0;
@@ -37,15 +39,14 @@ export class ProgramOutputSender {
   }
 
   /** Adds a line, without its line break. */
-  write(stream: JobLine["stream"], line: string): void {
-    const text = keptText(line);
+  write(stream: JobLine["stream"], given: string): void {
+    const text = shortened(given, LINE_CHARACTERS_MAX);
     const level = stream === "stdout" ? "info" : "error";
-    this.#kept.push({ time: this.#clock.time(), key: null, attempt: 1, level, text });
+    const line = { time: this.#clock.time(), key: null, attempt: 1, level, text } as const;
+    this.#kept.push(line);
     this.#written++;
-    this.#characters += text.length;
-    while (this.#kept.size > OUTPUT_LINES_MAX || this.#characters > OUTPUT_CHARACTERS_MAX) {
-      this.#characters -= this.#kept.shift()?.text.length ?? 0;
-    }
+    this.#size += lineSize(line);
+    while (this.#size > OUTPUT_SIZE_MAX) this.#size -= lineSize(this.#kept.shift() as OutputLine);
     this.#cancelTimer ??= this.#clock.timer(BATCH_MS, () => this.flush());
   }
 

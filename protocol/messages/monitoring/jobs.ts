@@ -118,18 +118,22 @@ export interface JobLine {
   readonly key: Key | null;
   /** Where the line would have gone in a terminal. */
   readonly stream: "stdout" | "stderr";
-  /** The text, without the line break. */
+  /** The text, without the final line break. One `console` call of a task may have several lines. */
   readonly text: string;
+  /** Number of lines that a rate limit has dropped between the previous line of the reply and this one. */
+  readonly dropped: number;
 }
 
 /** A part of a job's console output. */
 export interface JobOutput {
   /** The lines, oldest first. */
   readonly lines: readonly JobLine[];
-  /** Number of lines before them that were asked for, but are no longer kept. */
+  /** Number of lines before them that were asked for, but are not kept. With a key: those of all tasks. */
   readonly dropped: number;
   /** The position from which to read on. */
   readonly next: number;
+  /** Whether further lines are there already, which did not fit. */
+  readonly hasMore: boolean;
   /** Whether the job has ended, and no lines follow. */
   readonly isLast: boolean;
 }

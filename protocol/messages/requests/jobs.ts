@@ -3,6 +3,7 @@
 import {
   JOB_STATES,
   type JobList,
+  type JobOutput,
   type JobRecord,
   type JobState,
   type JobSummary,
@@ -12,6 +13,8 @@ import {
   checkName,
   isRecord,
   isString,
+  optional,
+  optionalSeconds,
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
@@ -37,6 +40,36 @@ function parseJob(message: RawMessage): { job: string } {
   return { job: checkName(message, "job") };
 }
 
+/** Asks for a part of a job's console output. */
+export interface GetJobOutput {
+  /** Operation name. */
+  readonly op: "get_job_output";
+  /** The job, as for `get_job`. */
+  readonly job: string;
+  /** Position of the first line: 0, or {@linkcode JobOutput.next} of an earlier reply. */
+  readonly from: number;
+  /** Only the lines of the task with this key, in the form that users see; null for all lines. */
+  readonly key: string | null;
+  /** Skips all but this many of the last lines; null to skip none. */
+  readonly last: number | null;
+  /** Seconds to wait if nothing follows `from` yet. The reply may have no line even before they pass. */
+  readonly timeout: number;
+}
+
+function parseGetOutput(message: RawMessage): Omit<GetJobOutput, "op"> {
+  return {
+    ...parseJob(message),
+    from: countOf(message, "from", 0),
+    key: optional(message, "key", isString) ?? null,
+    last: (message["last"] ?? null) === null ? null : checkCount(message, "last"),
+    timeout: optionalSeconds(message, "timeout") ?? 0,
+  };
+}
+
+function isJobOutput(value: unknown): value is JobOutput {
+  return isRecord(value) && Array.isArray(value["lines"]) && typeof value["next"] === "number";
+}
+
 function isSummary(value: unknown): value is JobSummary {
   return isRecord(value) && isString(value["id"]) && isRecord(value["tasks"]);
 }
@@ -60,5 +93,9 @@ export const JOB_REQUESTS = {
     access: OBSERVE,
   },
   get_job: { ...question("get_job", parseJob, expecting("a job's record", isJobRecord)), access: OBSERVE },
+  get_job_output: {
+    ...question("get_job_output", parseGetOutput, expecting("a job's output", isJobOutput)),
+    mayWait: true,
+  },
   cancel_job: waiting("cancel_job", parseJob, expecting("a job", isSummary)),
 } as const;

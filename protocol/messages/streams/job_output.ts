@@ -17,18 +17,16 @@ import {
 } from "../types/field_validators.ts";
 import type { ProgramId } from "../types/programs.ts";
 
-/** Maximum number of lines that are kept of one job. */
-export const OUTPUT_LINES_MAX = 10_000;
-/** Maximum number of characters that are kept of one job. */
-export const OUTPUT_CHARACTERS_MAX = 1_000_000;
+/** Maximum sum of {@linkcode lineSize} over the lines that are kept of one job. */
+export const OUTPUT_SIZE_MAX = 1_000_000;
 /** Maximum number of characters that are kept of one line. */
 export const LINE_CHARACTERS_MAX = 4000;
+/** Size of a short line, whose other fields take more memory than its text. */
+const LINE_SIZE_MIN = 100;
 
-/** Returns what a job's record keeps of a line. */
-export function keptText(text: string): string {
-  if (text.length <= LINE_CHARACTERS_MAX) return text;
-  // Copy the characters, because a slice would keep the whole string alive.
-  return [...text.slice(0, LINE_CHARACTERS_MAX - 1).toWellFormed(), "…"].join("");
+/** Returns what a line counts towards the bounds on output: about its characters. */
+export function lineSize({ key, text }: Pick<OutputLine, "key" | "text">): number {
+  return Math.max(text.length + (key?.length ?? 0), LINE_SIZE_MIN);
 }
 
 /** Log level of console output. */

@@ -234,6 +234,16 @@ export interface JobFailuresFact {
   readonly failures: readonly (NamedTaskFact & { readonly time: number; readonly error: string | null })[];
 }
 
+/** A line of a job's console output. `JobLine` describes the fields. */
+export interface OutputLineFact {
+  /** Number of the job's earlier lines, including those that were dropped. */
+  readonly position: number;
+  readonly time: number;
+  readonly key: Key | null;
+  readonly stream: "stdout" | "stderr";
+  readonly text: string;
+}
+
 /** A task that a job's record names. */
 interface NamedTaskFact {
   readonly key: Key;
@@ -261,6 +271,9 @@ export interface FactKinds {
   "progress": [id: [page: number], value: ProgressFact];
   "job": [id: [job: string], value: JobFact];
   "job-failures": [id: [job: string], value: JobFailuresFact];
+  /** The position of a job's next line of output, and the number of lines that its detached program wrote. */
+  "job-output": [id: [job: string], value: { end: number; programLines: number }];
+  "job-lines": [id: [job: string, position: number], value: { lines: readonly OutputLineFact[] }];
   "fire-and-forget": [id: [key: Key], value: Marker];
   "dataset": [id: [name: Key], value: { data: unknown; keys: readonly Key[] }];
   "variable": [id: [name: Key], value: SharedValue];
@@ -308,6 +321,8 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "progress": true,
     "job": true,
     "job-failures": true,
+    "job-output": true,
+    "job-lines": true,
     "fire-and-forget": true,
     "dataset": true,
     "variable": true,
