@@ -5,7 +5,8 @@ import { isPython } from "../../comm/core/handshake.ts";
 import { type CamelCased, camelCased } from "../../protocol/messages/monitoring/camel_case.ts";
 import { type Address, isRecord, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
-import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
+import type { JobList } from "../../protocol/messages/monitoring/jobs.ts";
+import { type FieldsOf, type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,
   SCHEDULER_OPERATIONS,
@@ -13,6 +14,9 @@ import {
 import { call } from "../../comm/rpc/send_recv.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
+
+/** Maximum number of jobs in a status. */
+const JOBS_MAX = 10;
 
 /** Status of a cluster. */
 export interface ClusterStatus {
@@ -22,6 +26,8 @@ export interface ClusterStatus {
    * Number of tasks by key prefix, then by state; undefined if the scheduler does not report these counts.
    */
   readonly tasks: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
+  /** The running jobs, and the latest others; undefined if the scheduler keeps no jobs. */
+  readonly jobs?: JobList | undefined;
   /** The scheduler's connections; undefined if it does not report them. */
   readonly connections: readonly ConnectionInfo[] | undefined;
   /** TLS details of the connection to the scheduler; undefined without TLS. */
@@ -36,9 +42,9 @@ export async function requestStatus(
   address: Address,
   signal: AbortSignal | undefined,
 ): Promise<ClusterStatus> {
-  const ask = async <Reply>(operation: Operation<unknown, Reply>): Promise<Reply | undefined> => {
+  const ask = async <Request, Reply>(operation: Operation<Request, Reply>, fields: FieldsOf<Request>) => {
     try {
-      return await call(comm, operation, {}, signal);
+      return await call(comm, operation, fields, signal);
     } catch (error) {
       // Treat the reply as absent, because Python's scheduler may not have this operation.
       if (error instanceof RpcError || error instanceof MessageError) return undefined;
@@ -51,11 +57,14 @@ export async function requestStatus(
     const hint = typeof scheduler === "string" ? `; its scheduler is at ${scheduler}` : "";
     throw new TypeError(`"${address}" is not a scheduler: it identifies itself as ${kindOf(answer)}${hint}`);
   }
+  // Do not send `list_jobs` and `links` to Python's scheduler, which lacks them and would log an error.
+  const isOurs = !isPython(comm.peerInfo);
+  const { get_task_prefix_states: prefixStates, list_jobs: listJobs, links } = SCHEDULER_OPERATIONS;
   return {
     identity: camelCased(answer),
-    tasks: await ask(SCHEDULER_OPERATIONS.get_task_prefix_states),
-    // Do not send the `links` request to Python's scheduler, which lacks it and would log an error.
-    connections: isPython(comm.peerInfo) ? undefined : await ask(SCHEDULER_OPERATIONS.links),
+    tasks: await ask(prefixStates, {}),
+    jobs: isOurs ? await ask(listJobs, { offset: 0, limit: JOBS_MAX, state: null }) : undefined,
+    connections: isOurs ? await ask(links, {}) : undefined,
     tls: comm.tls,
     now: Date.now() / 1000,
   };

@@ -7,6 +7,7 @@ import type { TlsInfo } from "../../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "../flags/flags.ts";
 import { asciiJson } from "../program/json.ts";
+import { jobTable } from "./job/job_text.ts";
 import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
 import { printText } from "../program/run_as_process.ts";
 import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
@@ -21,7 +22,7 @@ const STATES = ["released", "waiting", "no-worker", "queued", "processing", "mem
 
 /** The `status` command. */
 export const STATUS: Subcommand = {
-  about: "Workers, tasks by state, memory and connections of a cluster",
+  about: "Workers, jobs, tasks by state, memory and connections of a cluster",
   run: async (args) => {
     const look = await parseClusterOrDump("status", `${STATUS.about}.`, args, { flags: FLAGS });
     if (look === undefined) return;
@@ -61,12 +62,13 @@ export async function fetchStatus(question: CommandTarget): Promise<ClusterStatu
 
 /** Returns the text that `status` prints. */
 export function statusText(status: ClusterStatus): string {
-  const { identity, tasks, connections, tls, now } = status;
+  const { identity, tasks, jobs, connections, tls, now } = status;
   const sections = [
     head(identity, tls, now),
     section("Workers", workerTable(identity, now)),
     ...heldThreads(identity),
     ...waiting(identity),
+    ...jobs === undefined ? [] : [section("Jobs", jobTable(jobs, now))],
     ...tasks === undefined ? [] : [section("Tasks", taskTable(tasks))],
     ...connections === undefined
       ? []

@@ -10,6 +10,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { call } from "../../comm/rpc/send_recv.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags } from "../flags/flags.ts";
+import { jobTable } from "./job/job_text.ts";
 import { parseCommand, type Subcommand } from "./subcommand.ts";
 import { table } from "../program/table.ts";
 import { watch, WATCH_FLAGS } from "./periodic_redraw.ts";
@@ -19,7 +20,7 @@ const [PREFIXES, WORKERS, TASKS] = [10, 20, 10];
 
 /** The `top` command. */
 export const TOP: Subcommand = {
-  about: "What is busy now: functions, workers, and the tasks that run longest; until Ctrl-C",
+  about: "What is busy now: jobs, functions, workers, and the tasks that run longest; until Ctrl-C",
   run: async (args) => {
     const { interval } = WATCH_FLAGS;
     const flags: Flags = interval === undefined ? {} : { interval };
@@ -92,8 +93,10 @@ export function topText(now: Sample, before: Sample | undefined): string {
     (b.metrics?.cpu ?? 0) - (a.metrics?.cpu ?? 0)
   );
   const longest = tasksRunning.sort((a, b) => b.seconds - a.seconds);
+  const jobs = now.status.jobs?.jobs.filter(({ state }) => state === "running") ?? [];
   return [
     head,
+    ...jobs.length === 0 ? [] : [jobTable({ jobs, total: jobs.length }, time)],
     table(
       ["prefix", "processing", "waiting", "erred", "done/s", "median", "95 %", "waits"],
       prefixes.slice(0, PREFIXES),

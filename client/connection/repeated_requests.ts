@@ -3,8 +3,7 @@
  * request with an id only once, even across a restart.
  */
 
-import { isTransientFailure } from "../../comm/core/errors.ts";
-import { RpcError } from "../../comm/rpc/errors.ts";
+import { isOutage } from "../../comm/rpc/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientId } from "../../protocol/messages/types/field_validators.ts";
 import { type RequestId, SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
@@ -76,9 +75,4 @@ export class RepeatedRequests {
       await this.#scheduler.whenReconnected(signal);
     }
   }
-}
-
-function isOutage(error: unknown): boolean {
-  if (error instanceof RpcError) return error.remote.fields?.["code"] === "SCHEDULER_CLOSING";
-  return isTransientFailure(error);
 }

@@ -3,6 +3,7 @@
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { RemoteErrorInfo } from "../../protocol/values/errors/remote_error.ts";
+import { isTransientFailure } from "../core/errors.ts";
 
 /**
  * A request failed on the peer, which replied with the error.
@@ -34,4 +35,12 @@ export class RpcError extends DistributedError {
     this.op = op;
     this.remote = remote;
   }
+}
+
+/**
+ * Whether a request failed because the scheduler is closing or unreachable, so that a later one may succeed.
+ */
+export function isOutage(error: unknown): boolean {
+  if (error instanceof RpcError) return error.remote.fields?.["code"] === "SCHEDULER_CLOSING";
+  return isTransientFailure(error);
 }

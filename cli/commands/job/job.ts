@@ -2,8 +2,15 @@
 
 import { commandGroup } from "../command_group.ts";
 import type { Subcommand } from "../subcommand.ts";
+import { LOGS } from "./logs.ts";
+import { CANCEL, LIST, SHOW } from "./records.ts";
 
-const JOB_COMMANDS: Readonly<Record<string, Subcommand>> = {};
+const JOB_COMMANDS: Readonly<Record<string, Subcommand>> = {
+  list: LIST,
+  show: SHOW,
+  logs: LOGS,
+  cancel: CANCEL,
+};
 
 /** The `job` command. */
 export const JOB: Subcommand = {

@@ -1,0 +1,102 @@
+/** Formats job records for a terminal. */
+
+import { printable, printableLines } from "../../../internal/escape_for_display.ts";
+import { durationText } from "../../../internal/units.ts";
+import type {
+  FunctionTotals,
+  JobFailure,
+  JobList,
+  JobRecord,
+  JobSummary,
+  TaskCounts,
+} from "../../../protocol/messages/monitoring/jobs.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { table } from "../../program/table.ts";
+
+/** The outcomes of tasks, in the order of their columns. */
+const OUTCOMES = ["pending", "done", "failed", "skipped", "cancelled"] as const;
+
+/** Returns a table of jobs. `now` is in seconds since the epoch. */
+export function jobTable({ jobs, total }: JobList, now: number): string {
+  if (total === 0) return "none";
+  const rows = jobs.map((job) => [
+    job.id,
+    job.name,
+    job.owner || "-",
+    job.state,
+    timeText(job.started),
+    durationOf(job, now),
+    ...OUTCOMES.map((outcome) => job.tasks[outcome]),
+  ]);
+  const rest = total > jobs.length ? `\n… and ${total - jobs.length} more jobs` : "";
+  return table(["id", "name", "owner", "state", "started", "time", ...OUTCOMES], rows) + rest;
+}
+
+/** Returns all of a record. `now` is in seconds since the epoch. */
+export function jobText(job: JobRecord, now: number): string {
+  const { id, name, owner, worker, started, ended, tasks, functions, slowest, failures } = job;
+  const head = [
+    `Job      ${id}, ${name}`,
+    ...owner === "" ? [] : [`Owner    ${owner}`],
+    `State    ${stateText(job)}`,
+    ...worker === null ? [] : [`Worker   ${worker}`],
+    `Started  ${timeText(started)}${ended === null ? `, ${durationOf(job, now)} ago` : ""}`,
+    ...ended === null ? [] : [`Ended    ${timeText(ended)}, after ${durationOf(job, now)}`],
+    `Tasks    ${countsText(tasks)}`,
+  ];
+  const runs = slowest.map((
+    { key, function: name, worker, seconds, hasFailed },
+  ) => [keyText(key), name, worker, runText(seconds), hasFailed ? "failed" : ""]);
+  const sections = [
+    head.map(printable).join("\n"),
+    ...functions.length === 0 ? [] : [functionTable(functions)],
+    ...runs.length === 0 ? [] : [table(["slowest task", "function", "worker", "time", ""], runs)],
+    ...failures.map(failureText),
+    ...tasks.failed > failures.length ? [`… and ${tasks.failed - failures.length} more failed tasks`] : [],
+  ];
+  return `${sections.join("\n\n")}\n`;
+}
+
+/** Returns a job's state with its cause, such as `failed, with exit code 3`. The text is not escaped. */
+export function stateText({ state, reason, exitCode }: JobSummary): string {
+  if (state === "cancelled") return reason || state;
+  return state + (exitCode === null ? "" : `, with exit code ${exitCode}`) +
+    (reason === "" ? "" : `: ${reason}`);
+}
+
+/** Returns a time in the local zone, such as `2027-01-05 02:00:00`. */
+export function timeText(seconds: number): string {
+  return new Date(seconds * 1000).toLocaleString("sv"); // the one common locale with ISO's order
+}
+
+function durationOf({ started, ended }: JobSummary, now: number): string {
+  return durationText(Math.max((ended ?? now) - started, 0));
+}
+
+/** Like {@linkcode durationText}, but precise enough for short tasks. */
+function runText(seconds: number): string {
+  return seconds < 1 ? `${(seconds * 1000).toFixed(1)} ms` : durationText(seconds);
+}
+
+function countsText(tasks: TaskCounts): string {
+  const parts = [...OUTCOMES, "retried" as const].filter((outcome) => tasks[outcome] > 0);
+  return parts.map((outcome) => `${tasks[outcome].toLocaleString("en")} ${outcome}`).join(", ") || "none";
+}
+
+function functionTable(functions: readonly FunctionTotals[]): string {
+  const rows = functions.map((one) => [
+    one.name,
+    ...OUTCOMES.map((outcome) => one[outcome]),
+    one.retried,
+    ...one.runs === 0 ? ["-", "-"] : [runText(one.seconds / one.runs), runText(one.seconds)],
+  ]);
+  return table(["function", ...OUTCOMES, "retried", "mean", "total"], rows);
+}
+
+function failureText({ key, function: name, worker, time, error }: JobFailure): string {
+  const title = `Task ${keyText(key)} (${name}) failed${worker === "" ? "" : ` on ${worker}`} at ${
+    timeText(time)
+  }`;
+  const text = error ?? '(reading errors needs the access level "submit")';
+  return `${printable(title)}\n${printableLines(text.trimEnd()).replaceAll(/^/gm, "  ")}`;
+}
