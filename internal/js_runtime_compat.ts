@@ -49,6 +49,8 @@ export interface Runtime {
   readonly mainModule: string;
   /** Whether this is Deno's REPL or Jupyter kernel, which run their input through V8's inspector. */
   readonly isRepl: boolean;
+  /** The exit code that the program has set so far; 0 if it has set none. */
+  readonly exitCode: number;
   /** Exits the process. */
   exit(code: number): never;
   /** Writes all bytes synchronously. */
@@ -106,6 +108,9 @@ const DENO: Runtime = {
   },
   get isRepl() {
     return /\/\$deno\$(?:repl|jupyter)\.\w+$/.test(this.mainModule);
+  },
+  get exitCode() {
+    return Deno.exitCode; // also reflects `process.exitCode`
   },
   exit: (code) => Deno.exit(code),
   print(to, bytes) {
@@ -193,6 +198,9 @@ const NODE: Runtime = {
     return path === undefined ? "" : pathToFileURL(path).href;
   },
   isRepl: false,
+  get exitCode() {
+    return Number(process.exitCode ?? 0);
+  },
   exit: (code) => process.exit(code),
   print(to, bytes) {
     const file = to === "stdout" ? 1 : 2;

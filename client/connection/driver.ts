@@ -36,6 +36,8 @@ export interface DriverParts {
   readonly collectsGarbage?: boolean;
   /** Called with the tasks that have ended, before their watchers. */
   readonly onEnded?: (states: readonly KeyState[]) => void;
+  /** Called when the program's job was cancelled, after its Futures. */
+  readonly onJobCancelled?: (reason: string) => void;
 }
 
 /** The sending side of the connection to the scheduler. */
@@ -60,6 +62,7 @@ export class Driver {
   readonly #state: ClientState;
   readonly #clock: Clock;
   readonly #onEnded: DriverParts["onEnded"];
+  readonly #onJobCancelled: DriverParts["onJobCancelled"];
   readonly #forgotten: GcTrigger | undefined;
   /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
   readonly #awaitingAck = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
@@ -71,7 +74,9 @@ export class Driver {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, connection, watchers, collectsGarbage = true, onEnded }: DriverParts) {
+  constructor(parts: DriverParts) {
+    const { state, clock, connection, watchers, collectsGarbage = true, onEnded, onJobCancelled } = parts;
+    this.#onJobCancelled = onJobCancelled;
     this.watchers = watchers;
     this.#onEnded = onEnded;
     this.#forgotten = collectsGarbage
@@ -160,12 +165,15 @@ export class Driver {
   readonly receive = (messages: readonly RawMessage[]): void => {
     this.#flushes.endBurst();
     const reports: ClientStimulus[] = [];
+    let cancellation: string | undefined;
     for (const message of messages) { // hot: per task
       const report = parseClientReport(message);
       if (report?.op === "event") this.listeners.notify(report);
+      else if (report?.op === "job-cancelled") cancellation = report.reason;
       else if (report !== undefined) reports.push(report);
     }
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
+    if (cancellation !== undefined) this.#onJobCancelled?.(cancellation);
   };
 
   /**

@@ -20,6 +20,7 @@ import { call } from "../../comm/rpc/send_recv.ts";
 import { Latency } from "../../comm/rpc/latency.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { sharesMemory } from "./inproc_payload_copies.ts";
+import { scriptName } from "./script_name.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -90,7 +91,7 @@ export function firstAttempt(
     hasReached = true;
     try {
       const began = clock.now();
-      const connection = await register(comm, { ...who, client: clientId(name, ids) }, search.signal);
+      const connection = await register(comm, { ...who, name, client: clientId(name, ids) }, search.signal);
       const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
       const distance = isHere ? undefined : new Latency(clock.now() - began);
       return { ...connection, distance };
@@ -109,12 +110,13 @@ export function firstAttempt(
  */
 export async function register(
   comm: Comm,
-  { client, task, reconnectMs, ticket }: Omit<Registration, "name">,
+  { name, client, task, reconnectMs, ticket }: Registration,
   signal: AbortSignal | undefined,
 ): Promise<RegisteredConnection> {
   const refused = (why: string, options?: ErrorOptions) =>
     new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${why}`, options);
   const isOurs = !isPython(comm.peerInfo);
+  const jobName = task === undefined ? name ?? scriptName() : undefined;
   const request = {
     client,
     versions: { host: {}, packages: {} },
@@ -122,6 +124,7 @@ export async function register(
     ...isOurs && reconnectMs > 0 && { reconnect: reconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
     ...isOurs && task !== undefined && { task },
+    ...isOurs && jobName !== undefined && { job_name: jobName },
   };
   try {
     const [start, ...rest] = await call(comm, SCHEDULER_OPERATIONS["register-client"], request, signal);

@@ -146,10 +146,15 @@ export class SchedulerConnection {
     );
   }
 
-  /** Closes gracefully, and waits until the scheduler has read everything. */
-  async leave(): Promise<void> {
+  /**
+   * Closes gracefully, and waits until the scheduler has read everything.
+   *
+   * @param code The exit code that the program has set.
+   */
+  async leave(code = 0): Promise<void> {
     if (this.comm.closed) return;
     await sendClosingMessage(this.address, this.#clock, async (signal) => {
+      if (code !== 0 && !this.isPython) this.#stream.send({ op: "exit-code", code });
       this.#stream.send({ op: "close-client" });
       this.#stream.send({ op: "close-stream" });
       this.#stream.hurry();

@@ -17,7 +17,7 @@ export interface ClientOptions extends WaitOptions {
    * its setting in `distributed.comm.tls`.
    */
   security?: Security;
-  /** A name for this client, shown in the scheduler's logs. */
+  /** The name of this program's job, also shown in the scheduler's logs. Default: the script's file name. */
   name?: string;
   /**
    * Path of a file in which a scheduler has written its address; used instead of an address. The client waits

@@ -12,6 +12,7 @@ import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -107,6 +108,7 @@ export class Session {
       watchers,
       collectsGarbage: settings.collectsGarbage,
       onEnded: (states) => this.tasks.onEnded(states),
+      onJobCancelled: (reason) => this.#onJobCancelled(reason),
     });
     this.scheduler = new SchedulerClient({ lifecycle, reconnector, driver, pool, clock, isJournaled });
     this.cacheFolders = new UnsharedFolders(this.scheduler);
@@ -176,6 +178,15 @@ export class Session {
     this.lifecycle.disposeOwned();
   }
 
+  /** Fails all waits, also those for a queue or lock, which the cancelled tasks would never end. */
+  #onJobCancelled(reason: string): void {
+    if (this.lifecycle.hasEnded) return;
+    const text = `This client was closed, because ${reason}`;
+    logger.error(text);
+    this.#fail(text);
+    this.lifecycle.disposeOwned();
+  }
+
   #fail(reason: string, options?: ErrorOptions): void {
     this.lifecycle.fail(reason, options);
     this.#driver.handle([{ op: "disconnect", reason }]);
@@ -197,7 +208,7 @@ export class Session {
     if (lifecycle.failure === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     // Invalidate this client's leases before the graceful close hands its locks to other clients.
     lifecycle.disposeOwned();
-    await reconnector.connection.leave();
+    await reconnector.connection.leave(this.platform.isSimulated === true ? 0 : runtime.exitCode);
     reconnector.connection.abort();
     await reconnector.reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);

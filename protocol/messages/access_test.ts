@@ -197,6 +197,7 @@ Deno.test("CLIENT_STREAM lets observers listen only", () => {
     "reads-checked": "SA",
     "client-releases-functions": "SA",
     "client-releases-keys": "SA",
+    "exit-code": "OSA",
     "close-client": "OSA",
     "close-stream": "OSA",
     "heartbeat-client": "OSA",

@@ -74,6 +74,7 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "client-releases-functions": { functions: KEYS },
   "client-desires-keys": { keys: NAMED_KEYS, number: NUMBERED },
   "client-releases-keys": { keys: NAMED_KEYS },
+  "exit-code": { code: INTEGER },
   "client-needs-keys": { keys: NAMED_KEYS },
   "reads-checked": { run_id: NUMBER, keys: NAMED_KEYS, read: BOOLEAN },
   "cancel-keys": {
@@ -134,6 +135,7 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "restart": {},
   "still-wanted": { status: kind(same("pending", "finished", "error"), [ABSENT, "lost", 1]), keys: KEYS },
   "resumed": {},
+  "job-cancelled": { reason: TEXT },
 };
 
 const FROM_WORKER: Rows<typeof WORKER_STREAM> = {

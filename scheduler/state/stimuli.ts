@@ -209,6 +209,8 @@ export function handleClient(
         op: "adjust-heartbeat-interval",
         interval: heartbeatInterval(m.clients.size) * 10,
       });
+    case "exit-code":
+      return m.features.jobs.noteExitCode(cs, message.code);
     case "close-client":
       return clients.removeClient(m, cs.id, true);
     case "close-stream":

@@ -132,7 +132,7 @@ export class Streams {
 
   /** Registers a new client and sends it `stream-start`. Returns the reason if it is refused. */
   async #addClient(
-    { client, versions, task }: RegisterClient,
+    { client, versions, task, job_name: jobName }: RegisterClient,
     peer: ClientPeer,
     seconds: number,
   ): Promise<string | undefined> {
@@ -152,6 +152,7 @@ export class Streams {
       ...certificate && { owner: { name: certificate.name, identity: certificate.identity } },
       ...peer.mayReconnect && { session },
       ...task !== undefined && { task },
+      ...jobName !== undefined && { jobName },
       ...isReadOnly(peer.comm) && { isReadOnly: true },
     } as const;
     const { refusal } = driver.ask<"add-client">(question);

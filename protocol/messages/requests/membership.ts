@@ -69,6 +69,8 @@ export interface RegisterClient {
    * each graph instead.
    */
   readonly task?: Key;
+  /** Not in Dask: the name of the client's job, should it submit tasks. */
+  readonly job_name?: string;
 }
 
 /** First message on a client's stream. */
@@ -280,6 +282,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
   const reconnect = optional(message, "reconnect", isSeconds);
   const session = optional(message, "session", isName);
   const task = optionalKey(message, "task");
+  const jobName = optional(message, "job_name", isName);
   return {
     op: "register-client",
     client: checkName(message, "client") as ClientId,
@@ -288,6 +291,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
     ...reconnect !== undefined && { reconnect },
     ...session !== undefined && { session },
     ...task !== null && { task },
+    ...jobName !== undefined && { job_name: jobName },
   };
 }
 

@@ -140,6 +140,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       reconnect: or(ABSENT, kind(same(0, 1.5, Infinity), ["1", -1, NaN])),
       session: or(ABSENT, NAME),
       task: or(ABSENT, KEY),
+      job_name: or(ABSENT, NAME),
     },
     kind(same([{ op: "stream-start" }], [{ op: "stream-start", warning: "w", error: "e", pulse: "p" }]), [
       null,

@@ -16,12 +16,14 @@ import {
   checkString,
   type ClientId,
   type FunctionHash,
+  isInteger,
   isName,
   isRecord,
   isString,
   type Key,
   MessageError,
   type RawMessage,
+  refuse,
 } from "../types/field_validators.ts";
 import { COORDINATION_STREAM } from "../requests/coordination.ts";
 import {
@@ -234,6 +236,19 @@ export interface CloseClient {
   readonly op: "close-client";
 }
 
+/** Not in Dask, client → scheduler, before {@linkcode CloseClient}: the program has set an error code. */
+export interface ExitCode {
+  /** Operation name. */
+  readonly op: "exit-code";
+  /** The code. */
+  readonly code: number;
+}
+
+function parseExitCode(message: RawMessage): ExitCode {
+  const { code } = message;
+  return isInteger(code) ? { op: "exit-code", code } : refuse(message, "code", "an integer");
+}
+
 /** Either side of any stream: the last message. */
 export interface CloseStream {
   /** Operation name. */
@@ -405,6 +420,7 @@ export const CLIENT_STREAM = named({
   // error that quotes a task's arguments.
   "report-key": { access: SUBMIT, parse: aboutKey<ReportKey> },
   "heartbeat-client": { access: OBSERVE, parse: unchecked<HeartbeatClient> },
+  "exit-code": { access: OBSERVE, parse: parseExitCode },
   "close-client": { access: OBSERVE, parse: unchecked<CloseClient> },
   "close-stream": { access: OBSERVE, parse: unchecked<CloseStream> },
   ...COORDINATION_STREAM,

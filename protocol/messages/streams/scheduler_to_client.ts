@@ -9,6 +9,7 @@ import {
   checkAboutKey,
   checkKeys,
   checkNumber,
+  checkString,
   isNameList,
   isString,
   type Key,
@@ -258,6 +259,18 @@ export interface RestartReport {
   readonly op: "restart";
 }
 
+/** Scheduler → client, not in Dask: the job of this program was cancelled, so it can submit no more tasks. */
+export interface JobCancelled {
+  /** Operation name. */
+  readonly op: "job-cancelled";
+  /** Such as `its job was cancelled by alice`. */
+  readonly reason: string;
+}
+
+function parseJobCancelled(message: RawMessage): JobCancelled {
+  return { op: "job-cancelled", reason: checkString(message, "reason") };
+}
+
 /** Messages from the scheduler on a client's stream, after the registration. */
 export const CLIENT_REPORTS = named({
   "heard": { access: THE_SCHEDULER, parse: parseHeard },
@@ -281,6 +294,7 @@ export const CLIENT_REPORTS = named({
   "restart": { access: THE_SCHEDULER, parse: unchecked<RestartReport> },
   "still-wanted": { access: THE_SCHEDULER, parse: parseStillWanted, parts: keyParts },
   "resumed": { access: THE_SCHEDULER, parse: unchecked<Resumed> },
+  "job-cancelled": { access: THE_SCHEDULER, parse: parseJobCancelled },
   ...unimplemented(["error"]),
 });
 

@@ -1,5 +1,6 @@
 /** Cancels a job with its tasks. */
 
+import { programOf } from "../../../protocol/messages/types/programs.ts";
 import { jobsOf } from "../../state/features/jobs/task_counts.ts";
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
@@ -30,6 +31,7 @@ export function cancelJob(m: SchedulerMachine, job: Job, reason: string): void {
       isAny = true;
     }
   }
+  for (const cs of m.clients.values()) if (job.programs.has(programOf(cs.id))) jobs.reportCancellation(cs);
 }
 
 /**

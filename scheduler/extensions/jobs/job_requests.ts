@@ -37,6 +37,14 @@ export class JobRequests implements Extension {
 export function findJob(m: SchedulerMachine, text: string): Job {
   const job = m.features.jobs.find(text);
   if (job !== undefined) return job;
+  const begun = m.features.jobs.values().map(({ id }) => id).filter((id) => id.startsWith(text)).toArray();
+  if (begun.length > 0) {
+    const ids = begun.slice(-5).join(", ");
+    throw new RequestError(
+      "KeyError",
+      `${JSON.stringify(text)} is too short for an id. Did you mean ${ids}?`,
+    );
+  }
   throw new RequestError(
     "KeyError",
     `The scheduler has no job with the id or name ${JSON.stringify(text)}. "dask job list" shows the jobs ` +

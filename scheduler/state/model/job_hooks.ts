@@ -21,7 +21,10 @@ export interface JobHooks {
   ofTask(ts: TaskState): Job | undefined;
   /** Returns the job of a program, also after that has left. */
   ofProgram(program: ProgramId): Job | undefined;
-  /** Returns the job with this id, else the newest with this name, else the only one whose id begins so. */
+  /**
+   * Returns the job with this id or client, else the newest with this name, else the only one whose id begins
+   * so.
+   */
   find(text: string): Job | undefined;
   /** Returns all jobs, oldest first. */
   values(): MapIterator<Job>;
@@ -44,6 +47,8 @@ export interface JobHooks {
   markCancelled(job: Job, reason: string): void;
   /** Returns why a client may submit no more tasks; undefined if it may. */
   refusal(cs: ClientState): string | undefined;
+  /** Sends `job-cancelled` to a client, if it is the TypeScript program of a cancelled job. */
+  reportCancellation(cs: ClientState): void;
 
   /**
    * A client has submitted tasks, of which the `created` ones have not started yet.

@@ -272,6 +272,7 @@ function ownMessages(): unknown[] {
     [{ op: "lost-data", key: "inc-1" }, { op: "cancelled-keys", keys: ["inc-1"], reason: "r", msg: null }],
     [{ op: "key-finished", key: "inc-1" }, { op: "check-reads", run_id: 1, keys: ["inc-1"] }],
     [{ op: "still-wanted", status: "error", keys: ["inc-1"] }, { op: "resumed" }],
+    [{ op: "job-cancelled", reason: "its job was cancelled" }, { op: "exit-code", code: 1 }],
     [{ op: "durable", number: 3 }, { op: "durable", number: 4, failure: "the disk is full" }],
     [{ op: "uncommitted", key: "inc-1", epoch: 1 }, { op: "durable", number: 4, epoch: 2 }],
     [{ op: "still-held", keys: ["inc-0"] }, { op: "still-assigned", runs: [["inc-1", 1]] }, {

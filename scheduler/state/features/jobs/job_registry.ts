@@ -84,9 +84,12 @@ export class JobRegistry {
     return this.#byProgram.get(program);
   }
 
-  /** Returns the job with this id, else the newest with this name, else the only one whose id begins so. */
+  /**
+   * Returns the job with this id or client, else the newest with this name, else the only one whose id begins
+   * so.
+   */
   find(text: string): Job | undefined {
-    const exact = this.#all.get(text);
+    const exact = this.#all.get(text) ?? this.#byProgram.get(text as ProgramId);
     if (exact !== undefined) return exact;
     const all = [...this.#all.values()];
     const begun = text.length < PREFIX_MIN ? [] : all.filter(({ id }) => id.startsWith(text));

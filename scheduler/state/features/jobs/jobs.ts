@@ -106,6 +106,11 @@ export class Jobs implements JobHooks, Feature {
     return parent?.state === State.PROCESSING ? undefined : `its job was ${job.reason}`;
   }
 
+  reportCancellation(cs: ClientState): void {
+    const reason = this.#runBy(cs) !== undefined && cs.reportsReads ? this.refusal(cs) : undefined;
+    if (reason !== undefined) this.#m.outbox.sendToClient(cs, { op: "job-cancelled", reason });
+  }
+
   /** Returns the job of which a client is the program. A later client with the same id is another program. */
   #runBy({ id }: ClientState): Job | undefined {
     const job = this.ofProgram(id as string as ProgramId);
