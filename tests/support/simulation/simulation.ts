@@ -30,6 +30,7 @@ import { Waits } from "./waits.ts";
 import { WorkerMember } from "./worker_member.ts";
 import { Catalogue, makeAnnotations } from "./workload.ts";
 import { check, SimulationFailure, World } from "../../../testing/world/world.ts";
+import { JobAudit } from "./job_checks.ts";
 import { JournalPromises } from "./journal_checks.ts";
 import { type OutageCounts, Outages } from "./outages.ts";
 import { VirtualDisk } from "./virtual_disk.ts";
@@ -47,9 +48,10 @@ const LINES_SHOWN = 40;
 /** Share of commits after which a new state machine is restored from the journal. */
 const RESTORED_SHARE = 0.15;
 /**
- * The facts that outlive all clients: events stay, and so may the lease of a dead client, with its semaphore.
+ * The facts that outlive all clients: events and jobs stay, and so may the lease of a dead client, with its
+ * semaphore.
  */
-const LASTING_FACTS = ["scheduler", "event", "semaphore", "lease"] as const;
+const LASTING_FACTS = ["scheduler", "event", "semaphore", "lease", "job", "job-failures"] as const;
 
 /** What to run. */
 export interface SimulationOptions {
@@ -134,6 +136,7 @@ export class Simulation {
   readonly #members: Map<SimulatedProcess, WorkerMember | Program> = new Map();
   /** Values that workers were given. */
   readonly #gifts: Gifts = new Gifts();
+  readonly #jobs: JobAudit = new JobAudit();
   readonly #roles: SimulatedProcess[] = [];
   readonly #waits: Waits;
   /** Undefined without a journal. */
@@ -269,6 +272,7 @@ export class Simulation {
     await this.#waits.untilCalm(() => {
       check(this.#isSettled(), () => `Not all stays ended: ${this.#describePending()}`);
       checkAgreement(this.#cluster());
+      this.#jobs.check(this.#cluster());
     });
     checkHeartbeats(this.#cluster());
     for (const program of this.#programs) program.checkCancelled();
@@ -668,7 +672,9 @@ export class Simulation {
     return {
       sent: (from, _to, batch) => {
         const member = this.#members.get(from);
-        if (member instanceof Program) member.onSent(batch as readonly ClientStreamMessage[]);
+        if (!(member instanceof Program)) return;
+        member.onSent(batch as readonly ClientStreamMessage[]);
+        this.#jobs.noteSent(member, batch as readonly ClientStreamMessage[]);
       },
       arrived: (from, to, batch) => {
         const member = this.#members.get(to);
@@ -676,6 +682,7 @@ export class Simulation {
         const sender = this.#members.get(from);
         if (sender instanceof WorkerMember) {
           this.#scheduler.checkRuns(sender.address, batch as readonly WorkerStreamMessage[]);
+          this.#jobs.noteReports(batch as readonly WorkerStreamMessage[]);
           this.#scheduler.checkTheft(sender.address, batch as readonly WorkerStreamMessage[]);
         }
       },
