@@ -91,7 +91,7 @@ Deno.test("A journal is private, has no secrets, and shrinks when its tasks are 
   await pollUntil(() => size() < 1_000_000);
 });
 
-Deno.test("Nothing of a released task stays in a journal's files", async () => {
+Deno.test("Nothing of a released task stays in a journal's files, but the error in its job's record", async () => {
   using _log = new LogWatch();
   await using cluster = await JournaledCluster.start("in-process");
   await cluster.addWorker("a");
@@ -117,8 +117,8 @@ Deno.test("Nothing of a released task stays in a journal's files", async () => {
   assertEquals(secrets(), "annotation captured error kept large password source");
   for (const future of futures) future.release();
   const until = performance.now() + 30_000;
-  await pollUntil(() => secrets() === "kept" || performance.now() > until, 50);
-  assertEquals(secrets(), "kept");
+  await pollUntil(() => secrets() === "error kept" || performance.now() > until, 50);
+  assertEquals(secrets(), "error kept");
 });
 
 /** The start of a command that runs a script with its own mounts. */

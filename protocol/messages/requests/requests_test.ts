@@ -57,6 +57,7 @@ const LIST_FILES = {
   detail: kind(same("digest", "files", "contents", "folders"), [ABSENT, "all"]),
   process: NAME,
 };
+const JOB = { id: "0123abcd", tasks: {} };
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
@@ -309,6 +310,12 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     {},
     kind(same({ inc: { memory: 1 } }), [null, { inc: 1 }, { inc: { memory: "1" } }]),
   ],
+  list_jobs: [
+    { offset: or(0, WHOLE), limit: or(50, WHOLE), state: or(null, kind(same("lost"), ["gone", 1])) },
+    kind(same({ jobs: [JOB], total: 1 }), [null, { jobs: [1] }]),
+  ],
+  get_job: [{ job: NAME }, kind(same({ ...JOB, functions: [] }), [null, JOB])],
+  cancel_job: [{ job: NAME }, kind(same(JOB), [null, { id: "1" }])],
   get_error_cause: [{ keys: KEYS }, UNREAD],
   get_runspec: [{ key: KEY }, UNREAD],
   get_story: [{ keys_or_stimuli: KEYS }, STORY],

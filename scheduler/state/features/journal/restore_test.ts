@@ -6,6 +6,7 @@ import { A, ALICE, B, BOB } from "../../../../tests/support/scheduler/scheduler_
 import { taskFinished, updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { Fact } from "../../model/journal_facts.ts";
 import { REJOIN_SECONDS } from "./absent_workers.ts";
+import { machineOf } from "../../scheduler_state.ts";
 
 function commitAndRestart(f: JournalFixture): void {
   f.commit();
@@ -318,6 +319,7 @@ function describe(f: JournalFixture): unknown {
   });
   return {
     tasks: Object.fromEntries(tasks),
+    jobs: Array.from(machineOf(f.state).features.jobs.values(), (job) => job.record()),
     items: f.answer("queue_qsize", { name: "q" }),
     dataset: f.answer("publish_get", { name: "d" }),
     metadata: f.answer("get_metadata", { keys: ["m"], default: null }),
@@ -357,7 +359,7 @@ testProperty(
       f.handle({ op: "remove-client", client: ALICE });
       f.commit();
       const kinds = new Set(f.facts.map(({ kind }) => kind));
-      assertEquals(kinds.difference(new Set(["scheduler", "worker", "metadata"])), new Set());
+      assertEquals(kinds.difference(new Set(["scheduler", "worker", "metadata", "job", "job-failures"])), new Set());
     },
   ),
 );
