@@ -7,7 +7,7 @@ import type { TlsInfo } from "../../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "../flags/flags.ts";
 import { asciiJson } from "../program/json.ts";
-import { jobTable } from "./job/job_text.ts";
+import { jobTable } from "./job_text.ts";
 import { parseClusterOrDump } from "./cluster_or_dump_args.ts";
 import { printText } from "../program/run_as_process.ts";
 import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";

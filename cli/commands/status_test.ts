@@ -141,7 +141,7 @@ Deno.test("client.ts status runs as a program with the client's TLS flags, and e
     assertEquals((await clientProgram("status")).code, 2);
     const help = await clientProgram("--help");
     assertEquals(help.code, 0);
-    assertMatch(help.stdout, /^ {2}status +Workers, tasks by state/m);
+    assertMatch(help.stdout, /^ {2}status +Workers, jobs, tasks by state/m);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

@@ -10,7 +10,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import { call } from "../../comm/rpc/send_recv.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags } from "../flags/flags.ts";
-import { jobTable } from "./job/job_text.ts";
+import { jobTable } from "./job_text.ts";
 import { parseCommand, type Subcommand } from "./subcommand.ts";
 import { table } from "../program/table.ts";
 import { watch, WATCH_FLAGS } from "./periodic_redraw.ts";

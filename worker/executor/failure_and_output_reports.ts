@@ -6,7 +6,7 @@ import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
 import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
 import { NO_PROGRAM } from "../../protocol/messages/types/programs.ts";
-import type { ConsoleReport } from "./channel/messages.ts";
+import type { ConsoleReport } from "./output_limit.ts";
 import { withinSpan } from "../../runtime/telemetry/tracing.ts";
 import type { ExecutionFailure, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 

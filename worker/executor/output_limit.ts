@@ -3,6 +3,24 @@
  * back the last lines, because those usually explain how a task ended, and counts the others.
  */
 
+import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
+
+/** A thread's report that a task wrote to its console. */
+export interface ConsoleReport {
+  /** Operation name. */
+  readonly op: "log";
+  /** Log level. */
+  readonly level: LineLevel;
+  /** The output, without a trailing line break. */
+  readonly text: string;
+  /** Slot of the task; -1 if none runs. */
+  readonly slot: number;
+  /** Whether the line is only for the worker's log, or only for the task's job. Default: for both. */
+  readonly only?: "log" | "job";
+  /** Number of the task's lines that were dropped since its previous one. Default: 0. */
+  readonly dropped?: number;
+}
+
 /** Maximum number of lines that pass a limit per second, so that an endless loop can't flood the cluster. */
 export const LINES_PER_SECOND = 1000;
 

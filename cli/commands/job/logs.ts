@@ -12,7 +12,7 @@ import { JOURNAL_WAIT_MS } from "../../../protocol/messages/types/journal.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { type Flags, wholeNumber } from "../../flags/flags.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
-import { stateText, timeText } from "./job_text.ts";
+import { stateText, timeText } from "../job_text.ts";
 import { ABOUT_JOB } from "./records.ts";
 import { askOn, reachJobs } from "./requests.ts";
 

@@ -7,7 +7,7 @@ import { choiceFrom, type Flags, wholeNumber } from "../../flags/flags.ts";
 import { asciiJson } from "../../program/json.ts";
 import { printText } from "../../program/run_as_process.ts";
 import { parseCommand, type Subcommand } from "../subcommand.ts";
-import { jobTable, jobText, stateText } from "./job_text.ts";
+import { jobTable, jobText, stateText } from "../job_text.ts";
 import { askOn, askScheduler, reachJobs } from "./requests.ts";
 
 const { list_jobs: listJobs, get_job: getJob, cancel_job: cancelJob } = SCHEDULER_OPERATIONS;

@@ -4,7 +4,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
-import type { LineLevel } from "../../../protocol/messages/streams/job_output.ts";
+import type { ConsoleReport } from "../output_limit.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";
 import type { TaskSettings } from "../task_settings.ts";
@@ -154,20 +154,4 @@ export function listenTo<Message>(port: MessagePort, listener: (message: Message
 /** Returns the transfer list for a proxied connection's message. Small chunks are faster to copy. */
 export function movedWith(message: ProxyMessage): ArrayBuffer[] {
   return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
-}
-
-/** A task wrote to its console. */
-export interface ConsoleReport {
-  /** Operation name. */
-  readonly op: "log";
-  /** Log level. */
-  readonly level: LineLevel;
-  /** The output, without a trailing line break. */
-  readonly text: string;
-  /** Slot of the task; -1 if none runs. */
-  readonly slot: number;
-  /** Whether the line is only for the worker's log, or only for the task's job. Default: for both. */
-  readonly only?: "log" | "job";
-  /** Number of the task's lines that were dropped since its previous one. Default: 0. */
-  readonly dropped?: number;
 }

@@ -2,8 +2,7 @@
 
 import { Console } from "node:console";
 import type { LineLevel } from "../../../protocol/messages/streams/job_output.ts";
-import type { ConsoleReport } from "../channel/messages.ts";
-import { LineRate, LINES_PER_SECOND, Tails } from "../output_limit.ts";
+import { type ConsoleReport, LineRate, LINES_PER_SECOND, Tails } from "../output_limit.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
 
 /** Log level of each console method. All other methods log at `info`. */

@@ -109,6 +109,7 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
     { op: "ready", timeOrigin: 1.5 },
     { op: "stray", text: "Error" },
     { op: "log", level: "info", text: "a", slot: -1 },
+    { op: "log", level: "info", text: "a", slot: 1, only: "job", dropped: 7 },
     { op: "unusable", reason: "a task did it", functionHash: undefined },
     { op: "secede", slot: 3 },
     { op: "proxy", message: { kind: "open", id: 1, address: "tls://h:1", expect: "scheduler" } },
@@ -126,6 +127,7 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
       message: { id: 1 },
     }],
     { op: "proxy", message: { kind: "end", id: 1, error: 5 } },
+    { op: "log", level: "info", text: "a", slot: 1, only: "job", dropped: -1 },
     ...[{ op: "stray", text: LONG }, { op: "log", level: "info", text: LONG, slot: 0 }],
   ];
   for (const record of wrong) {

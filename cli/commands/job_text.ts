@@ -1,7 +1,7 @@
 /** Formats job records for a terminal. */
 
-import { printable, printableLines } from "../../../internal/escape_for_display.ts";
-import { durationText } from "../../../internal/units.ts";
+import { printable, printableLines } from "../../internal/escape_for_display.ts";
+import { durationText } from "../../internal/units.ts";
 import type {
   FunctionTotals,
   JobFailure,
@@ -9,9 +9,9 @@ import type {
   JobRecord,
   JobSummary,
   TaskCounts,
-} from "../../../protocol/messages/monitoring/jobs.ts";
-import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import { table } from "../../program/table.ts";
+} from "../../protocol/messages/monitoring/jobs.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { table } from "../program/table.ts";
 
 /** The outcomes of tasks, in the order of their columns. */
 const OUTCOMES = ["pending", "done", "failed", "skipped", "cancelled"] as const;
@@ -46,11 +46,11 @@ export function jobText(job: JobRecord, now: number): string {
   ];
   const runs = slowest.map((
     { key, function: name, worker, seconds, hasFailed },
-  ) => [keyText(key), name, worker, runText(seconds), hasFailed ? "failed" : ""]);
+  ) => [keyText(key), name, worker, runText(seconds) + (hasFailed ? ", failed" : "")]);
   const sections = [
     head.map(printable).join("\n"),
     ...functions.length === 0 ? [] : [functionTable(functions)],
-    ...runs.length === 0 ? [] : [table(["slowest task", "function", "worker", "time", ""], runs)],
+    ...runs.length === 0 ? [] : [table(["slowest task", "function", "worker", "time"], runs)],
     ...failures.map(failureText),
     ...tasks.failed > failures.length ? [`… and ${tasks.failed - failures.length} more failed tasks`] : [],
   ];
@@ -75,7 +75,7 @@ function durationOf({ started, ended }: JobSummary, now: number): string {
 
 /** Like {@linkcode durationText}, but precise enough for short tasks. */
 function runText(seconds: number): string {
-  return seconds < 1 ? `${(seconds * 1000).toFixed(1)} ms` : durationText(seconds);
+  return seconds < 1 ? `${(seconds * 1000).toFixed(seconds < 0.001 ? 3 : 1)} ms` : durationText(seconds);
 }
 
 function countsText(tasks: TaskCounts): string {
