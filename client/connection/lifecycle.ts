@@ -2,7 +2,7 @@
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
-import { TimeoutError } from "../../internal/errors.ts";
+import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
 import { type ClientActivity, Wait } from "./client_activity.ts";
@@ -14,6 +14,8 @@ const DEFER_MS = 1000;
 export class Lifecycle {
   /** Tracks whether user code is using or waiting for this client. */
   readonly activity: ClientActivity;
+  /** Set if the session has ended because its job was cancelled, such as `its job was cancelled by alice`. */
+  cancellation: string | undefined;
   readonly #scheduler: Address;
   readonly #platform: Pick<Platform, "clock" | "isSimulated">;
   readonly #stopped = new AbortController();
@@ -101,9 +103,11 @@ export class Lifecycle {
     return this.#closing ??= steps();
   }
 
-  /** Refuses later calls with this reason. */
+  /** Refuses later calls with this reason. A cancelled job has its own error, as it must not be resumed. */
   fail(reason: string, options?: ErrorOptions): void {
-    this.#failure = new SchedulerClosed(this.#scheduler, reason, options);
+    this.#failure = this.cancellation === undefined
+      ? new SchedulerClosed(this.#scheduler, reason, options)
+      : new DistributedError("JOB_CANCELLED", reason);
   }
 
   /** Stops a reconnect, and the requests that wait for one. */

@@ -183,6 +183,7 @@ export class Session {
     if (this.lifecycle.hasEnded) return;
     const text = `This client was closed, because ${reason}`;
     logger.error(text);
+    this.lifecycle.cancellation = reason;
     this.#fail(text);
     this.lifecycle.disposeOwned();
   }

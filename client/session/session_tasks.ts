@@ -246,7 +246,9 @@ export class SessionTasks implements TaskRegistry {
     if (isSchedulerFull(state.reason)) {
       return new DistributedError("SCHEDULER_FULL", `Task "${state.key}" was refused: ${state.reason}`);
     }
-    return this.lifecycle.failure ?? new CancelledError(state.key, state.reason);
+    const { failure, cancellation } = this.lifecycle;
+    if (cancellation !== undefined) return new CancelledError(state.key, cancellation);
+    return failure ?? new CancelledError(state.key, state.reason);
   }
 
   async *follow(

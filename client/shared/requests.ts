@@ -4,7 +4,7 @@ import { isConnectionFailure } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
-import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
+import { codeOf, TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
@@ -158,7 +158,7 @@ export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
 
 /** Rethrows an error, unless it means that the session has ended: nothing is left to release then. */
 export function unlessClosed(error: unknown): void {
-  if (!(error instanceof SchedulerClosed)) throw error;
+  if (!(error instanceof SchedulerClosed || codeOf(error) === "JOB_CANCELLED")) throw error;
 }
 
 /**

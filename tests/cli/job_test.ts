@@ -136,12 +136,20 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
   await using cluster = await ProcessCluster.start(1);
   const user = new User(cluster.address, cluster.certificates);
   const work = "await client.submit(() => 1).result();";
-  const waits = `${work} console.log("waits"); await client.event("never").wait();`;
+  const waits = `console.log("waits"); await client.event("never").wait();`;
   await using closes = user.script("closes.ts", work);
   await using fails = user.script("fails.ts", `${work} Deno.exitCode = 3;`);
   await using exits = user.script("exits.ts", `${work} Deno.exit(0);`, { reconnect: 0 });
-  await using killed = user.script("killed.ts", waits, { name: "twin", reconnect: "100ms" });
-  await using cancelled = user.script("cancelled.ts", waits, { name: "twin" });
+  await using killed = user.script("killed.ts", work + waits, { name: "twin", reconnect: "100ms" });
+  await using cancelled = user.script(
+    "cancelled.ts",
+    `${work}
+    const endless = client.submit(() => new Promise(() => {}));
+    try { ${waits} }
+    catch (error) { console.log(error.code); }
+    await endless.result();`,
+    { name: "twin" },
+  );
   await Promise.all([closes.ended, fails.ended, exits.ended]);
   for (const program of [killed, cancelled]) await program.line(/waits/, { stream: "stdout" });
 
@@ -162,7 +170,8 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
     /^Job \w+ \(twin\) was cancelled by \S*CN=client/,
   );
   assertEquals((await cancelled.ended).code, 1);
-  assertMatch(cancelled.stderr, /Uncaught.*its job was cancelled by \S*CN=client/);
+  assertMatch(cancelled.stderr, /Uncaught.*CancelledError.*its job was cancelled by \S*CN=client/);
+  assertEquals(cancelled.stdout, "waits\nJOB_CANCELLED\n");
   const { jobs } = JSON.parse((await user.dask("job", "list", "--json")).stdout) as JobList;
   assertEquals(jobs.map(({ name, state, exitCode }) => `${name} ${state} ${exitCode}`).sort(), [
     "closes.ts finished null",
