@@ -15,9 +15,7 @@ export function scriptName(mainModule: string = runtime.mainModule): string | un
   const url = URL.parse(mainModule);
   if (url?.protocol === "jsr:" || url?.protocol === "npm:") return shortened(mainModule, NAME_MAX);
   // Never use the text of a `data:` URL, nor the password or query of any other.
-  const file = url?.pathname.startsWith("/") && url.protocol !== "data:"
-    ? url.pathname.split("/").at(-1)
-    : "";
+  const file = url?.protocol === "data:" ? undefined : url?.pathname.split("/").at(-1);
   if (file === undefined || file === "") return undefined;
   return /^\$deno\$(\w+)\./.exec(file)?.[1] ?? shortened(unescape(file), NAME_MAX);
 }

@@ -33,7 +33,9 @@ Deno.test("list_jobs gives pages, running jobs first, and get_job finds a job by
   const id = lost.jobs[0]?.id ?? "";
   const found = [id, id.slice(0, 6), "etl"].map((text) => fixture.record(text).state);
   assertEquals(found, ["lost", "lost", "finished"]);
-  assertMatch(String(fixture.askItself({ op: "get_job", job: id.slice(0, 1) })), /^KeyError: .* no job with/);
+  const refusal = (job: string) => String(fixture.askItself({ op: "get_job", job }));
+  assertMatch(refusal(id.slice(0, 1)), new RegExp(`^KeyError: .* too short .*${id}`));
+  assertMatch(refusal("nightly"), /^KeyError: .* no job with/);
 });
 
 Deno.test("cancel_job cancels a program's Futures and its later tasks", () => {

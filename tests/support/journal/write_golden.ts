@@ -84,6 +84,8 @@ async function shareValues(client: Client): Promise<void> {
   ) => [name, client.with(LATER).submit(echo, value)]);
   await client.dataset("echoes").publish(Object.fromEntries(echoes));
   const failed = client.with({ key: "failed", retries: 1 }).submit(() => {
+    // deno-lint-ignore no-console -- for the job's output
+    console.warn("about to fail");
     throw Object.assign(new RangeError("out of range"), { stack: "RangeError: out of range" });
   });
   await failed.exception();
