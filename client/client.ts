@@ -1092,11 +1092,13 @@ export class Client implements AsyncDisposable {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
     this.#session.lifecycle.checkOpen();
     this.#session.tasks.unawaited.clear();
+    const { scheduler, exitCode } = this.#session;
+    const own = scheduler.isPython ? {} : { client: this.id, exit_code: exitCode };
     try {
-      await this.#session.scheduler.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
+      await scheduler.ask(SCHEDULER_OPERATIONS.terminate, own, options, "terminate");
     } catch (error) {
       // Dask's scheduler closes its connections before it can reply.
-      if (!(this.#session.scheduler.isPython && error instanceof CommClosed)) throw error;
+      if (!(scheduler.isPython && error instanceof CommClosed)) throw error;
     }
     await this.close({ cancel: true });
   }

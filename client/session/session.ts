@@ -178,6 +178,11 @@ export class Session {
     this.lifecycle.disposeOwned();
   }
 
+  /** The exit code that the program has set. */
+  get exitCode(): number {
+    return this.platform.isSimulated === true ? 0 : runtime.exitCode;
+  }
+
   /** Fails all waits, also those for a queue or lock, which the cancelled tasks would never end. */
   #onJobCancelled(reason: string): void {
     if (this.lifecycle.hasEnded) return;
@@ -209,7 +214,7 @@ export class Session {
     if (lifecycle.failure === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     // Invalidate this client's leases before the graceful close hands its locks to other clients.
     lifecycle.disposeOwned();
-    await reconnector.connection.leave(this.platform.isSimulated === true ? 0 : runtime.exitCode);
+    await reconnector.connection.leave(this.exitCode);
     reconnector.connection.abort();
     await reconnector.reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);

@@ -190,7 +190,8 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       await driver.committed(signal);
       return reply;
     },
-    terminate: () => {
+    terminate: ({ client, exit_code: code = 0 }) => {
+      if (client !== undefined) driver.onClientMessages(client, [{ op: "exit-code", code }]);
       host.closeSoon();
       return "OK";
     },

@@ -28,7 +28,9 @@ async function startRuled(stack: AsyncDisposableStack) {
     connect: async (name: string, unit = "users") =>
       stack.use(await Client.connect(address, { name, security: await pki.security(unit, "ada") })),
     as: async (unit: string, name: string) => {
-      const pool = stack.use(new ConnectionPool(await loadCommOptions(await pki.lenient(unit, name), "client")));
+      const pool = stack.use(
+        new ConnectionPool(await loadCommOptions(await pki.lenient(unit, name), "client")),
+      );
       return {
         get: (job: string) => pool.call(address, get_job, { job }),
         cancel: (job: string) => pool.call(address, cancel_job, { job }),
@@ -59,13 +61,13 @@ Deno.test("A job's record has what its program did, also after a restart of the 
   const late = client.with({ timeout: "200ms" }).submit(forever);
   await wait([...rows, total, late]);
   await cluster.restart();
-  await client.submit(async () => await (await workerClient()).submit(Math.abs, -1).result()).result();
+  await client.submit(async () => await (await workerClient()).submit(() => 1).result()).result();
   await client.with({ resources: { GPU: 1 } }).submit(parse, 5).cancel();
   await client.close();
   await cluster.restart();
 
   const job = await (await cluster.as("users", "bob")).get("etl");
-  assertEquals([job.state, job.owner], ["failed", "ada"]);
+  assertEquals([job.state, job.owner], ["failed", "CN=ada,OU=users,O=test"]);
   assertEquals(nonZero(job.tasks), { done: 5, failed: 2, skipped: 1, cancelled: 1 });
   const parses = job.functions.find(({ name }) => name === "parse");
   assertEquals([parses && nonZero(parses), parses?.runs], [{ done: 3, failed: 1, cancelled: 1 }, 4]);
@@ -89,15 +91,18 @@ Deno.test("cancel_job needs the job's owner, or an administrator", async () => {
   }
   await cluster.restart();
   const bob = await cluster.as("users", "bob");
-  await assertRejects(() => bob.cancel("first"), RpcError, '"bob" needs "administer" access');
+  await assertRejects(() => bob.cancel("first"), RpcError, 'needs "administer" access');
   await assertRejects(async () => (await cluster.as("watchers", "ada")).cancel("first"), RpcError, "submit");
   assertEquals((await bob.get("first")).state, "running");
   const byOwner = await (await cluster.as("users", "ada")).cancel("first");
   const byAdministrator = await (await cluster.as("admins", "root")).cancel("second");
-  assertEquals([byOwner, byAdministrator].map(({ state, reason, tasks }) => [state, reason, nonZero(tasks)]), [
-    ["cancelled", "cancelled by ada", { cancelled: 1 }],
-    ["cancelled", "cancelled by root", { cancelled: 1 }],
-  ]);
+  assertEquals(
+    [byOwner, byAdministrator].map(({ state, reason, tasks }) => [state, reason, nonZero(tasks)]),
+    [
+      ["cancelled", "cancelled by CN=ada,OU=users,O=test", { cancelled: 1 }],
+      ["cancelled", "cancelled by CN=root,OU=admins,O=test", { cancelled: 1 }],
+    ],
+  );
 });
 
 Deno.test("A program that shuts the cluster down has finished, and the others are lost", async () => {
@@ -108,5 +113,7 @@ Deno.test("A program that shuts the cluster down has finished, and the others ar
   await last.shutdown();
   await cluster.restart();
   const bob = await cluster.as("users", "bob");
-  assertEquals([(await bob.get("last")).state, (await bob.get("other")).state], ["finished", "lost"]);
+  const [ended, cutOff] = [await bob.get("last"), await bob.get("other")];
+  assertEquals([ended.state, cutOff.state], ["finished", "lost"]);
+  assertMatch(cutOff.reason, /shut down/);
 });

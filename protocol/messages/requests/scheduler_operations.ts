@@ -11,7 +11,9 @@ import {
   checkCount,
   checkKeys,
   checkString,
+  type ClientId,
   isInteger,
+  isName,
   isNumber,
   isRecord,
   isString,
@@ -110,6 +112,14 @@ export interface AddKeysRequest extends Plain<"add_keys"> {
 export interface DumpState extends Plain<"dump_state"> {
   /** Names of fields that are left out. */
   readonly exclude: readonly string[];
+}
+
+/** Client → scheduler: shuts the cluster down. */
+export interface Terminate extends Plain<"terminate"> {
+  /** Not in Dask: the client that asks. It can't close afterwards, and its job must not count as lost. */
+  readonly client?: ClientId;
+  /** Not in Dask: the exit code that its program has set. */
+  readonly exit_code?: number;
 }
 
 /** Not in Dask, client → scheduler: requests a path of the dashboard. */
@@ -286,7 +296,7 @@ export const SCHEDULER_OPERATIONS = named({
   "terminate": {
     access: ADMINISTER,
     answer: "small",
-    request: plain("terminate"),
+    request: parseTerminate,
     reply: expecting("a string", isString),
   },
   ...COORDINATION,
@@ -340,6 +350,12 @@ export const SCHEDULER_OPERATIONS = named({
     reply: nothing,
   },
 });
+
+function parseTerminate(message: RawMessage): Terminate {
+  const { client, exit_code: code } = message;
+  const isGiven = isName(client) && isInteger(code);
+  return { op: "terminate", ...isGiven && { client: client as ClientId, exit_code: code } };
+}
 
 function parseIdentity(message: RawMessage): Identity {
   const count = optionalNumber(message, "n_workers");

@@ -22,6 +22,7 @@ import { addFailure, addRun, removeFailure } from "./notable_tasks.ts";
 import { counterAfter, counterIn, firstCounter, jobsOf, validateCounts } from "./task_counts.ts";
 
 const DISCONNECTED = "its program disconnected without closing its client";
+const SHUT_DOWN = "the cluster was shut down while its program was connected";
 const RESTARTED = "its program did not survive a restart of the scheduler";
 
 /** The jobs of a scheduler. */
@@ -224,6 +225,15 @@ export class Jobs implements JobHooks, Feature {
   clientLeft(cs: ClientState): void {
     const job = this.#runBy(cs);
     if (job !== undefined) this.#programLeft(job, programOf(cs.id), cs.closedGracefully ? "" : DISCONNECTED);
+  }
+
+  /** Ends all programs that are connected, because the cluster is shut down. */
+  shutDown(): void {
+    for (const cs of this.#m.clients.values()) {
+      const job = this.#runBy(cs);
+      if (job !== undefined) this.#programLeft(job, programOf(cs.id), SHUT_DOWN);
+    }
+    this.tick(this.#m.latest);
   }
 
   /** @param lost Why the program counts as lost, unless it has reported its exit code; empty if it closed. */

@@ -7,7 +7,6 @@ import { assert } from "../../../../internal/assert.ts";
 import type { Effects } from "../../model/effects.ts";
 import type { Feature } from "../../model/feature_hooks.ts";
 import type { FactChange } from "../../model/journal_facts.ts";
-import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { AddWorker, OpenJournal, Request } from "../../model/stimulus.ts";
 import { settle } from "../../transitions/transitions.ts";
 import {
@@ -120,7 +119,8 @@ export class JournalHandler implements Feature {
 }
 
 /** Removes all clients and workers from the journal, so that the next scheduler does not wait for them. */
-function forgetPeers(m: SchedulerMachine, commits: Commits): void {
+function forgetPeers(m: JournaledMachine, commits: Commits): void {
+  m.features.jobs.shutDown();
   for (const cs of m.clients.values()) {
     commits.clientChanged(cs);
     cs.session = null;

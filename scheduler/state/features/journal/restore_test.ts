@@ -359,7 +359,10 @@ testProperty(
       f.handle({ op: "remove-client", client: ALICE });
       f.commit();
       const kinds = new Set(f.facts.map(({ kind }) => kind));
-      assertEquals(kinds.difference(new Set(["scheduler", "worker", "metadata", "job", "job-failures"])), new Set());
+      assertEquals(
+        kinds.difference(new Set(["scheduler", "worker", "metadata", "job", "job-failures"])),
+        new Set(),
+      );
     },
   ),
 );
