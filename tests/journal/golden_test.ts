@@ -6,10 +6,14 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, type Future, Scheduler, Security, TimeoutError, Worker } from "../../mod.ts";
+import type { JobOutput } from "../../protocol/messages/monitoring/jobs.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { decodeRows } from "../../scheduler/journal/rows.ts";
 import { PAYLOAD_VERSION, SCHEMA_VERSION } from "../../scheduler/journal/sqlite_format.ts";
 import { readJournalFile } from "../../scheduler/journal/sqlite_store.ts";
 import { FACT_KINDS, StoredFacts } from "../../scheduler/state/model/journal_facts.ts";
+import { machineOf } from "../../scheduler/state/scheduler_state.ts";
 import { Folder } from "../support/files/files.ts";
 import { ARGUMENTS, GOLDEN_FOLDER, goldenName, SETTINGS, TAGGED } from "../support/journal/golden_values.ts";
 
@@ -25,6 +29,36 @@ Deno.test("The golden journals have the current format, and an example of every 
   const journals = await Promise.all(NAMES.map((name) => readJournalFile(pathOf(name))));
   const kinds = new Set(journals.flatMap(({ rows }) => rows.map(({ kind }) => kind)));
   assertEquals([...FACT_KINDS].filter((kind) => !kinds.has(kind)), [], `Kinds have no example: ${ADVICE}`);
+});
+
+Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors and output", async () => {
+  const path = pathOf("schema-1-payload-1-jobs.journal");
+  const state = standardState({ validate: true });
+  state.handle(
+    [{ op: "open-journal", id: "", facts: decodeRows(path, (await readJournalFile(path)).rows) }],
+    0,
+  );
+  state.validateState();
+  const [earlier, running] = Array.from(machineOf(state).features.jobs.values(), (job) => job.record());
+  assertEquals([earlier?.name, earlier?.state, earlier?.failures[0]?.error], [
+    "earlier",
+    "failed",
+    "TypeError: no",
+  ]);
+  assertEquals([earlier?.tasks.done, running?.state, running?.tasks.done, running?.tasks.failed], [
+    1,
+    "running",
+    2,
+    1,
+  ]);
+  const request = SCHEDULER_OPERATIONS.get_job_output.request({
+    op: "get_job_output",
+    job: "earlier",
+    from: 0,
+  });
+  const { answers } = state.handle([{ op: "request", ask: 0, request }], 0);
+  const { lines } = (answers[0]?.[1] as { reply: JobOutput }).reply;
+  assertEquals(lines.map(({ key, text }) => `${key}: ${text}`), ["greeting: hello"]);
 });
 
 async function checkTasks(client: Client): Promise<void> {

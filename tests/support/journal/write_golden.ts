@@ -76,6 +76,15 @@ async function submitJob(client: Client, folder: Folder): Promise<void> {
   fireAndForget(client.python("lambda x: x + 1")(1));
 }
 
+/** Runs a job to its end, with a failure and some output. */
+async function runEarlierJob(address: string, security: Security): Promise<void> {
+  await using client = await Client.connect(address, { security, name: "earlier" });
+  await client.with({ key: "greeting" }).submit(() => console.log("hello")).result();
+  await client.with({ key: "refusal" }).submit(() => {
+    throw Object.assign(new TypeError("no"), { stack: "TypeError: no" });
+  }).exception();
+}
+
 /** Creates shared values of all kinds. Some of them hold tasks. */
 async function shareValues(client: Client): Promise<void> {
   const echo = (value: unknown) => value;
@@ -131,6 +140,7 @@ async function writeGolden(target: string): Promise<void> {
   const scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, journal });
   await Worker.start(scheduler.address, { name: "golden", nthreads: 1, security });
   const client = await Client.connect(scheduler.address, { security });
+  await runEarlierJob(scheduler.address, security);
   await submitJob(client, folder);
   await shareValues(client);
   await sendRawRequests(client, security);

@@ -67,9 +67,7 @@ export class JobAudit {
 function tooFew(tasks: TaskCounts, keys: ReadonlySet<Key>, program: Program): string | undefined {
   if (total(tasks) < keys.size) return `it has submitted ${keys.size}`;
   const held = [...new Set(program.handles.map(({ state }) => state))]
-    .filter((state) =>
-      keys.has(state.key) && program.state.has(state) && !program.isDoubtful(state.key)
-    );
+    .filter((state) => keys.has(state.key) && program.state.has(state) && !program.isDoubtful(state.key));
   const [finished, erred] = ["finished", "error"].map((one) =>
     held.filter(({ status }) => status === one).length
   );
