@@ -79,6 +79,7 @@ async function submitJob(client: Client, folder: Folder): Promise<void> {
 /** Runs a job to its end, with a failure and some output. */
 async function runEarlierJob(address: string, security: Security): Promise<void> {
   await using client = await Client.connect(address, { security, name: "earlier" });
+  // deno-lint-ignore no-console
   await client.with({ key: "greeting" }).submit(() => console.log("hello")).result();
   await client.with({ key: "refusal" }).submit(() => {
     throw Object.assign(new TypeError("no"), { stack: "TypeError: no" });

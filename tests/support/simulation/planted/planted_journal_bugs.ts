@@ -43,6 +43,15 @@ function withoutComputedResults(fact: Fact): Fact {
   return { ...fact, value: { ...value, heldBy } };
 }
 
+function withDoneTwice(fact: Fact): Fact {
+  if (fact.kind !== "job") return fact;
+  const { value } = fact as Fact<"job">;
+  return {
+    ...fact,
+    value: { ...value, functions: value.functions.map((one) => ({ ...one, done: 2 * one.done })) },
+  };
+}
+
 /** The scheduler crashes often, and nothing else can explain a loss. */
 const CRASHES = {
   journal: 1,
@@ -109,6 +118,16 @@ export const PLANTED_JOURNAL_BUGS: readonly PlantedBug[] = [
     make: replacing(Driver.prototype, "openJournal", (open) =>
       function (this: Driver, id, facts) {
         return open.call(this, id, facts.map(withoutComputedResults));
+      }),
+    profile: CRASHES,
+  },
+  {
+    name: "a restart counts a job's finished tasks again",
+    seeds: 10,
+    sign: /The job of .* but (it has submitted only|only \d+ of them)/,
+    make: replacing(Driver.prototype, "openJournal", (open) =>
+      function (this: Driver, id, facts) {
+        return open.call(this, id, facts.map(withDoneTwice));
       }),
     profile: CRASHES,
   },
