@@ -1,23 +1,17 @@
 /** Clients inside of tasks (`worker_client` in distributed/worker_client.py). */
 
-import { formatAddress, normalizeAddress, parseAddress } from "../comm/core/address.ts";
-import type { Comm } from "../comm/core/comm.ts";
-import type { ConnectOptions } from "../comm/core/connect.ts";
-import { CommClosed } from "../comm/core/errors.ts";
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
-import { encodedHandshake, openStreamComm } from "../comm/core/stream_comm.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { taskClientConfig } from "../runtime/config/task_client_settings.ts";
-import { orAborted } from "../internal/async/deadline.ts";
-import { DistributedError, messageOf } from "../internal/errors.ts";
+import { DistributedError } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../runtime/options/options.ts";
-import { findTaskServices, type TaskServices } from "../runtime/task_client_interface.ts";
+import { findTaskServices } from "../runtime/task_client_interface.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { taskClientName } from "../protocol/messages/types/programs.ts";
-import { SharedConnections } from "../comm/rpc/shared_connections.ts";
 import { type Client, clientOf } from "./client.ts";
+import { SharedWorkerNetwork } from "./connection/worker_network.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
 import { finishUnawaited } from "./session/finish_unawaited.ts";
 import { Session } from "./session/session.ts";
@@ -86,7 +80,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   if (place.client !== undefined) return await place.client(wait, secedes) as Client;
   const { stopped, ended, spare, secede, beforeEnd } = place.noteClient();
   const { platform, config } = shared ??= {
-    platform: { ...systemPlatform, network: new WorkerNetwork(place) },
+    platform: { ...systemPlatform, network: new SharedWorkerNetwork(place) },
     config: taskClientConfig(place.clientSettings),
   };
   const over = new AbortController();
@@ -140,51 +134,4 @@ export function closeAfterTask(client: Client, session: Session, isActor: boolea
     if (pending.length > 0) session.tasks.runToEnd(pending);
   }
   return client.close({ cancel: true });
-}
-
-/** A network whose connections are opened by the worker on the task's behalf. */
-class WorkerNetwork {
-  readonly #place: TaskServices;
-  readonly #shared = new SharedConnections(
-    { connect: (to, options) => this.#dial(to, options) },
-    systemPlatform.clock,
-  );
-
-  constructor(place: TaskServices) {
-    this.#place = place;
-  }
-
-  connect(address: string, options?: ConnectOptions): Promise<Comm> {
-    return this.#shared.connect(normalizeAddress(address), options);
-  }
-
-  async #dial(address: string, options: ConnectOptions = {}): Promise<Comm> {
-    const peerAddress = normalizeAddress(address);
-    const { signal, silenceTimeout, limits, expect = "worker" } = options;
-    const terms = { peerAddress, compression: null, silenceTimeout, limits, isAccepted: false, signal };
-    try {
-      // Prepare the handshake now: the peer waits only seconds for it, and this thread may be busy by then.
-      const handshake = encodedHandshake({ ...terms, localAddress: peerAddress });
-      const stream = await this.#place.open(peerAddress, expect, handshake);
-      const { hostname, port } = stream.localAddr;
-      const localAddress = formatAddress(parseAddress(address).scheme, hostname, port);
-      return await openStreamComm(stream, { ...terms, localAddress, isHandshakeSent: true });
-    } catch (cause) {
-      signal?.throwIfAborted();
-      const text = `Cannot connect to "${peerAddress}" through the worker: ${messageOf(cause)}`;
-      throw new CommClosed(peerAddress, text, { cause });
-    }
-  }
-
-  listen(): Promise<never> {
-    return Promise.reject(new TypeError("A client inside a task can't listen for connections"));
-  }
-
-  async probePort(address: Address, signal: AbortSignal): Promise<void> {
-    await orAborted(this.#place.open(address, "machine").then((connection) => connection.abort()), signal);
-  }
-
-  probeMachine(): Promise<never> {
-    return Promise.reject(new TypeError("A task's client can't look up the local machine"));
-  }
 }

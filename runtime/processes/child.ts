@@ -3,11 +3,11 @@
  * {@linkcode Parent.connect} of `parent.ts`.
  */
 
-import { TextLineStream } from "@std/streams/text-line-stream";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
 import { type FirstLine, fromLine, toLine } from "./messages.ts";
+import { linesOf, REST_MS } from "./output_lines.ts";
 import { printOutput } from "../config/status_lines.ts";
 import { type ChildEnd, type ChildSignal, spawn, type Spawned } from "./spawn.ts";
 
@@ -41,14 +41,6 @@ export interface ChildOptions {
   /** Called with each line that the process writes. */
   readonly onLine: (line: OutputLine) => void;
 }
-
-/** Number of characters after which a line is split, so that output without newlines uses bounded memory. */
-const LINE_MAX = 65_536;
-/**
- * Milliseconds to keep reading output after the child exits. Its own children may hold the pipes open
- * forever.
- */
-const REST_MS = 1000;
 
 const encoder = new TextEncoder();
 
@@ -148,9 +140,8 @@ export class Child implements AsyncDisposable {
     name: OutputLine["stream"],
     signal: AbortSignal,
   ): Promise<void> {
-    const text = stream.pipeThrough(new TextDecoderStream(), { signal }).pipeThrough(endingLongLines());
     try {
-      for await (const line of text.pipeThrough(new TextLineStream())) this.#take(line, name);
+      for await (const line of linesOf(stream, signal)) this.#take(line, name);
     } catch (error) {
       if (!signal.aborted) {
         this.#options.onLine({
@@ -185,19 +176,4 @@ export function passOn({ text, stream }: OutputLine): void {
   } catch {
     // The stream is closed.
   }
-}
-
-/** Returns a stream that inserts a newline into overlong lines. */
-function endingLongLines(): TransformStream<string, string> {
-  let length = 0;
-  return new TransformStream({
-    transform(chunk, controller) {
-      const lastEnd = chunk.lastIndexOf("\n");
-      length = lastEnd < 0 ? length + chunk.length : chunk.length - lastEnd - 1;
-      controller.enqueue(chunk);
-      if (length < LINE_MAX) return;
-      controller.enqueue("\n");
-      length = 0;
-    },
-  });
 }

@@ -32,3 +32,8 @@ export function hideWorkerGlobals(): void {
   // `process.send` tells a library that it has a parent process. In a thread it only throws.
   for (const name of ["send", "disconnect"]) Reflect.deleteProperty(process, name);
 }
+
+/** Removes the storage APIs, because Deno lets code keep data on disk through them without any permission. */
+export function hideStorage(): void {
+  for (const name of ["localStorage", "sessionStorage", "caches"]) Reflect.deleteProperty(globalThis, name);
+}

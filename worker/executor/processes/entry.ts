@@ -9,7 +9,7 @@
 
 import process from "node:process";
 import { processLedger } from "../../../runtime/memory/ledger.ts";
-import { hideWorkerGlobals } from "../guest/program_globals.ts";
+import { hideStorage, hideWorkerGlobals } from "../guest/program_globals.ts";
 import { startTaskLoop } from "../guest/setup.ts";
 import { ThreadGovernor } from "../guest/memory/thread_governor.ts";
 import { Slots } from "../channel/slots.ts";
@@ -28,8 +28,7 @@ stdout.writeSync = stderr.writeSync.bind(stderr);
 Object.defineProperty(stdout, "writable", { get: () => stderr.writable });
 Object.defineProperty(process, "stdout", { get: () => process.stderr });
 
-// Remove the storage APIs, because Deno lets code keep data on disk through them without any permission.
-for (const name of ["localStorage", "sessionStorage", "caches"]) Reflect.deleteProperty(globalThis, name);
+hideStorage();
 hideWorkerGlobals();
 
 // Ignore termination signals. A terminal or supervisor signals the whole process group, so the worker gets

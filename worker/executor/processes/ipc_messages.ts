@@ -79,6 +79,29 @@ export function encodeCommand(command: Exclude<ThreadCommand, { op: "run" | "cal
   return encodeIpcMessage(IpcKind.tasks, record, [NO_SLOTS, ...buffers]);
 }
 
+/** Encodes a message about a proxied connection, for a channel that carries nothing else. */
+export function encodeProxyMessage(message: ProxyMessage): Uint8Array[] {
+  const { record, buffers } = proxyParts(message);
+  return encodeIpcMessage(IpcKind.tasks, record, buffers);
+}
+
+/** Decodes a message from {@linkcode encodeProxyMessage} that the worker has sent. */
+export function proxyAnswerFrom(given: IpcMessage): ProxyMessage {
+  return withBytes(recordOf(given)["message"] as ProxyMessage, given.buffers[0]);
+}
+
+function withBytes(message: ProxyMessage, bytes: ArrayBuffer | undefined): ProxyMessage {
+  return bytes === undefined ? message : { ...message, bytes } as ProxyMessage;
+}
+
+/**
+ * Decodes a message from {@linkcode encodeProxyMessage} that user code may have sent. Throws if it is
+ * invalid.
+ */
+export function proxyRequestFrom(given: IpcMessage): ProxyMessage {
+  return linkMessage(recordOf(given)["message"], given.buffers[0] ?? new ArrayBuffer(0));
+}
+
 /** Splits a proxied connection's message into its fields and its data buffer. */
 function proxyParts(message: ProxyMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
   const { bytes, ...rest } = message as ProxyMessage & { readonly bytes?: ArrayBuffer };
@@ -110,12 +133,7 @@ export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadComman
       headers: readonly SerializedHeader[];
       keeping: CacheUpdate | null;
     };
-  if (record.op === "proxy") {
-    const [bytes] = given.buffers;
-    return bytes === undefined
-      ? record
-      : { op: "proxy", message: { ...record.message, bytes } as ProxyMessage };
-  }
+  if (record.op === "proxy") return { op: "proxy", message: withBytes(record.message, given.buffers[0]) };
   if (!("text" in record)) return record;
   const { op, text, headers, keeping } = record;
   const [arena = new ArrayBuffer(0), ...piped] = given.buffers;
@@ -130,10 +148,7 @@ export function encodeReport(report: ThreadReport<Piece>): Piece[];
 export function encodeReport(
   report: ThreadReport<Piece>,
 ): Piece[] {
-  if (report.op === "proxy") {
-    const { record, buffers } = proxyParts(report.message);
-    return encodeIpcMessage(IpcKind.tasks, record, buffers);
-  }
+  if (report.op === "proxy") return encodeProxyMessage(report.message);
   if (report.op !== "outcomes" && report.op !== "calls") {
     return encodeIpcMessage(IpcKind.tasks, { ...report }, []);
   }

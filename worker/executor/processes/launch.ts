@@ -78,25 +78,10 @@ export function launch(
   { command, entry, heapMib, settings: common, memoryBytes }: ProcessOptions,
   { name: text, permissions, byClient, isChosen }: Sandbox,
 ): Launched {
-  const { protocol, host } = new URL(entry);
-  const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
   const settings = { ...common, permissions: { text, byClient, ...isChosen && { chosen: permissions } } };
-  const { read = [] } = permissions;
-  const ownFolder = read === true ? undefined : unreadableFolder(read);
-  const entryArguments: EntryArguments = { settings, memoryBytes, ownHost, ownFolder };
+  const given: EntryArguments = { settings, memoryBytes };
   const options: Deno.CommandOptions = {
-    args: [
-      ...["run", "--quiet", "--no-prompt", "--no-lock"],
-      ...mayUseNpm(permissions) ? configFlags() : flagsWithoutNpm(permissions),
-      `--v8-flags=--max-old-space-size=${heapMib}`,
-      // Deno keys its web storage by location, so each process gets a unique one. Otherwise a thread that a
-      // task starts could read data that other tasks have stored.
-      `--location=http://${crypto.randomUUID()}.invalid`,
-      ...permissionFlags(permissions, ownHost),
-      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(BAG_FOLDERS)],
-      read === true ? entry : sandboxEntry(entry),
-      JSON.stringify(entryArguments),
-    ],
+    args: denoArguments({ entry, heapMib, isolatesStorage: true }, permissions, given),
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
@@ -106,6 +91,36 @@ export function launch(
   } catch (error) {
     return refused(messageOf(error));
   }
+}
+
+/**
+ * Returns the arguments with which Deno runs `entry`, or the `sandbox_entry` beside it, with these
+ * permissions. The module's one argument is the JSON of `given`, with the {@linkcode StartPermissions} that
+ * it must revoke.
+ */
+export function denoArguments(
+  { entry, heapMib, isolatesStorage }: Pick<ProcessOptions, "entry" | "heapMib"> & {
+    isolatesStorage: boolean;
+  },
+  permissions: Permissions,
+  given: StartPermissions,
+): string[] {
+  const { protocol, host } = new URL(entry);
+  const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
+  const { read = [] } = permissions;
+  const ownFolder = read === true ? undefined : unreadableFolder(read);
+  return [
+    ...["run", "--quiet", "--no-prompt", "--no-lock"],
+    ...mayUseNpm(permissions) ? configFlags() : flagsWithoutNpm(permissions),
+    `--v8-flags=--max-old-space-size=${heapMib}`,
+    // Deno keys its web storage by location, so each process gets a unique one. Otherwise a thread that a
+    // task starts could read data that other tasks have stored.
+    ...isolatesStorage ? [`--location=http://${crypto.randomUUID()}.invalid`] : [],
+    ...permissionFlags(permissions, ownHost),
+    ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(BAG_FOLDERS)],
+    read === true ? entry : sandboxEntry(entry),
+    JSON.stringify({ ...given, ownHost, ownFolder }),
+  ];
 }
 
 function sandboxEntry(entry: string): string {

@@ -5,15 +5,10 @@
  */
 
 import { once } from "node:events";
-import { SHARE_ENV, Worker } from "node:worker_threads";
-import { threadUrl } from "../../../runtime/modules/import_module.ts";
-import { packageModule } from "../../../runtime/modules/package_files.ts";
+import { startSandboxThread } from "./sandbox_thread.ts";
 import { revokeStartPermissions, type StartPermissions } from "./start_permissions.ts";
 
-const entry = packageModule("worker/executor/processes/entry.ts");
-const thread = new Worker(threadUrl(entry), { env: SHARE_ENV });
-thread.on("exit", Deno.exit);
-
+const thread = startSandboxThread("worker/executor/processes/entry.ts");
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./control_thread.ts")]);
 // Revoke the start-up permissions in this main thread too, before the first task arrives. Deno checks some
 // imports of a thread against the permissions of its parent.
