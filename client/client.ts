@@ -87,6 +87,8 @@ import type { PlainValue } from "./shared/plain_data.ts";
 import { Queue, Variable } from "./shared/variable_and_queue.ts";
 import { registerOpenClient } from "./connection/client_activity.ts";
 import "./error_registration.ts";
+import { findDetachedProgram } from "../runtime/detached_program.ts";
+import { openDetachedSession } from "./session/detached_session.ts";
 import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current_client.ts";
@@ -219,6 +221,7 @@ export class Client implements AsyncDisposable {
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`, else a new `LocalCluster`, which is closed with
    * this client. On Node and Bun, that cluster runs in processes of the Deno in npm's `deno` package.
+   * In the program of a detached job, the default is always the cluster that runs it.
    * @param given Options of the client, and of that cluster, such as `{ nWorkers: 4, tasksPerThread: 10 }`.
    * @throws {TypeError} If there are options of a cluster, but the client starts none.
    * @throws {CommAuthError} If one side refuses the other's certificate.
@@ -230,6 +233,8 @@ export class Client implements AsyncDisposable {
     refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     const [options, ofCluster] = splitConnectOptions(given);
+    const detached = address === undefined ? findDetachedProgram() : undefined;
+    if (detached !== undefined) return new Client(await openDetachedSession(detached, options));
     if (options.dashboard === true && runtime.name !== "Deno") {
       throw new DistributedError(
         "NEEDS_DENO",

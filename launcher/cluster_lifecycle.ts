@@ -233,8 +233,15 @@ export class ClusterLifecycle {
       const missing = nWorkers - staying.length;
       const starting = staying.filter((worker) => worker.isStarting);
       if (missing > 0) await this.#add(this.#newWorkers(missing), signal);
-      else if (missing < 0) await this.#leave(await this.#dispensable(staying, -missing, signal), signal);
-      else if (starting.length === 0) break;
+      else if (missing < 0) {
+        const leaving = await this.#dispensable(
+          await this.#withoutJobs(staying, -missing, signal),
+          -missing,
+          signal,
+        );
+        if (leaving.length === 0) break;
+        await this.#leave(leaving, signal);
+      } else if (starting.length === 0) break;
       else await orAborted(Promise.allSettled(starting.map(({ started }) => started)), signal);
     }
     this.#closeGone(nWorkers);
@@ -269,6 +276,20 @@ export class ClusterLifecycle {
     return [...this.#managed.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
   }
 
+  /** Returns the workers that run no detached job, which would be lost. Warns if none is left to close. */
+  async #withoutJobs(
+    staying: readonly ManagedWorker[],
+    excess: number,
+    signal: AbortSignal,
+  ): Promise<ManagedWorker[]> {
+    const withJobs = await this.#control.workersWith("has_jobs", signal);
+    const others = staying.filter(({ name }) => !withJobs.has(name));
+    if (others.length === 0) {
+      logger.warning(`Keeping ${excess} more workers than wanted, because they run detached jobs`);
+    }
+    return others;
+  }
+
   /**
    * Chooses `count` workers to retire. Picks the newest, as Dask does (`SpecCluster.scale`), but idle workers
    * first, then busy ones, then those that can't be drained. Workers with actors go last, because a task can
@@ -286,7 +307,7 @@ export class ClusterLifecycle {
     const canLeave = ({ name }: ManagedWorker) => !known.has(name) || movable.has(name);
     const others = staying.filter((worker) => !canLeave(worker));
     if (others.length > 1) {
-      const withActors = await this.#control.workersWithActors(signal);
+      const withActors = await this.#control.workersWith("has_actors", signal);
       others.sort((left, right) => Number(withActors.has(right.name)) - Number(withActors.has(left.name)));
     }
     const idleNames = new Set(await this.#control.idleWorkers(signal));

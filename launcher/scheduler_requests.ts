@@ -58,10 +58,10 @@ export class SchedulerRequests implements AsyncDisposable {
     );
   }
 
-  /** Returns the names of the workers that have actors. Python's scheduler does not report any. */
-  async workersWithActors(signal?: AbortSignal): Promise<ReadonlySet<string>> {
+  /** Returns the names of the workers that have actors, or detached jobs. Python's scheduler reports none. */
+  async workersWith(what: "has_actors" | "has_jobs", signal?: AbortSignal): Promise<ReadonlySet<string>> {
     const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
-    return new Set(Object.values(workers).filter((one) => one.has_actors).map(({ name }) => String(name)));
+    return new Set(Object.values(workers).filter((one) => one[what]).map(({ name }) => String(name)));
   }
 
   /** Waits up to `timeoutMs` for a worker to register under `name`. Returns its address if it did. */

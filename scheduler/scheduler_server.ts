@@ -69,6 +69,7 @@ import { checkRetireOptions } from "./state/features/retirement/workers_to_close
 import type { RetireOptions } from "./state/model/stimulus.ts";
 import { standardState } from "./driver/create_state_machine.ts";
 import { replaceSilent } from "./handlers/restart.ts";
+import { JobAccess } from "./streams/job_access.ts";
 import { Streams } from "./streams/streams.ts";
 import { WorkerMachines } from "./streams/worker_machines.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
@@ -125,6 +126,7 @@ export class SchedulerServer {
   readonly #started: number;
   readonly #plugins: SchedulerPlugins;
   readonly #fanOutRequests: FanOutRequests;
+  readonly #jobAccess: JobAccess;
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
@@ -246,7 +248,11 @@ export class SchedulerServer {
       clock,
       closing: this.#stopping.signal,
     });
+    const jobAccess = this.#jobAccess = new JobAccess(commOptions.context, facts, () => this.#server.comms());
+    commOptions.context?.onChange(() => this.#cancelUntrustedJobs());
     const operations = schedulerOperations({
+      platform,
+      jobAccess,
       ...shared,
       pool,
       clock,
@@ -278,7 +284,11 @@ export class SchedulerServer {
       limits: settings.limits,
       silenceTimeout: commOptions.silenceTimeout,
       blockedHandlers: settings.blockedHandlers,
-      access: accessGuard({ role: "scheduler", context: commOptions.context }),
+      access: accessGuard({
+        role: "scheduler",
+        context: commOptions.context,
+        jobRefusal: jobAccess.refusal.bind(jobAccess),
+      }),
       operations: serve(SCHEDULER_OPERATIONS, operations),
       takesChannels: true,
     });
@@ -343,6 +353,7 @@ export class SchedulerServer {
     } catch (cause) {
       throw journalInconsistent(writer.name, cause);
     }
+    this.#cancelUntrustedJobs();
     const refusal = await this.#driver.committed();
     if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);
     this.#isStateSound = true;
@@ -429,6 +440,16 @@ export class SchedulerServer {
         whyNotReady: () => this.#whyNotReady(),
       })
     );
+  }
+
+  /** Cancels the detached jobs of certificates that were revoked, or have lost their access. */
+  #cancelUntrustedJobs(): void {
+    for (const job of this.#jobAccess.untrusted()) {
+      const by = "the scheduler, because its owner's certificate may no longer submit";
+      logger.warning(`Job ${job} is cancelled by ${by}`);
+      // The request fails only if the scheduler is closing. The next one checks again.
+      this.#driver.request({ op: "cancel_job", job, by }, this.#stopping.signal).catch(() => {});
+    }
   }
 
   #whyNotReady(): string | undefined {
@@ -529,6 +550,10 @@ export class SchedulerServer {
       const peer = this.#peers.workers.get(worker);
       peer?.stream.abort();
       if (nanny !== null && isOwnNanny(nanny, worker, peer?.comm)) void replaceSilent(this.#pool, nanny);
+    } else if (event.event === "job-program-assigned") {
+      this.#jobAccess.allow(event.job, event.access);
+    } else if (event.event === "job-program-ended") {
+      this.#jobAccess.end(event.job);
     } else if (event.event === "idle") {
       this.#closeSoon();
     }

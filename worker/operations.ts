@@ -28,6 +28,7 @@ import type { Serialized } from "../protocol/msgpack/serialized.ts";
 import { toInline } from "../protocol/values/payload_kinds.ts";
 import { payloadForPython } from "../protocol/values/python_payloads.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
+import type { DetachedJobs } from "./jobs/detached_jobs.ts";
 import type { Diagnostics } from "./monitoring/diagnostics.ts";
 import { TRANSFER_SHARE } from "../runtime/memory/policy.ts";
 import type { Held, Store } from "./memory/store.ts";
@@ -84,6 +85,8 @@ export interface ServedWorker {
   readonly driver: { admitUpload(nbytes: number): Promise<void> };
   /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
+  /** The programs of detached jobs. */
+  readonly jobs: Pick<DetachedJobs, "refusal" | "start">;
   /** The worker's plugins. */
   readonly plugins: Pick<WorkerPlugins, "add" | "remove">;
   /** State used by the operations that only Dask's Python scheduler calls. */
@@ -147,6 +150,8 @@ export function workerOperations(
       if (request.process === PROCESS_ID) return { isInClientProcess: true };
       return await listFiles(request, signal, [started().readablePaths, request.readable]);
     },
+    check_job: (request) => started().jobs.refusal(request),
+    start_job: (request) => started().jobs.start(request).then(() => null),
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),
     call_stack: ({ keys }) => started().diagnostics.callStacks(keys),
     profile: (request) => started().diagnostics.profile(request),

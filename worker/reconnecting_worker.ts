@@ -81,10 +81,7 @@ export class ReconnectingWorker {
     this.#parts = parts;
     this.#clock = parts.platform?.clock ?? systemClock;
     this.#shell = shell;
-    this.#lifetime = new Lifetime(lifetime, () => {
-      logger.info("The worker's lifetime has expired");
-      void ReconnectingWorker.closeGracefully([this]);
-    }, this.#clock);
+    this.#lifetime = new Lifetime(lifetime, () => void this.#retire(), this.#clock);
     if (meter() !== undefined) {
       const ticks = this.#exporting.use(new Ticks(this.#clock));
       const read = () => workerMetrics(this.#shell, ticks, credentials.own.facts());
@@ -140,6 +137,16 @@ export class ReconnectingWorker {
     self.worker = new ReconnectingWorker(address, options, all, shell, lifetime, { http, credentials });
     stack.move();
     return self.worker;
+  }
+
+  /** Closes the worker at the end of its lifetime, once its detached jobs have ended. */
+  async #retire(): Promise<void> {
+    const { jobs } = this.#shell;
+    const wait = jobs.count > 0 ? ". It closes when its detached jobs have ended" : "";
+    logger.info(`The worker's lifetime has expired${wait}`);
+    const drained = jobs.drain();
+    if (jobs.count > 0) await drained;
+    await ReconnectingWorker.closeGracefully([this]);
   }
 
   /** Whether the worker is closing, or has closed, because its lifetime expired. */

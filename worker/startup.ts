@@ -21,12 +21,13 @@ import { taskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import type { DespiteRestarts } from "./actors/actor_routes.ts";
-import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
+import { rulesOfTasks, TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/worker_credentials.ts";
-import { chooseExecutor, executorKindOf } from "./driver/executor_selection.ts";
+import { chooseExecutor, executorKindOf, processLimitsOf } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
 import { OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import type { StartExecutor } from "./executor/executor.ts";
+import { heapMibOf } from "./executor/task_settings.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
 import { checkAddresses, contactOf, defaultHost, listenForPeers } from "./registration/addresses.ts";
@@ -114,7 +115,12 @@ export async function startWorkerShell(
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),
       startProxy: (answer, sandbox) =>
-        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, sandbox, despiteRestarts),
+        new TaskConnectionProxy(
+          () => credentials.ofTasks.options(),
+          answer,
+          rulesOfTasks(sandbox),
+          despiteRestarts,
+        ),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
       onConsole: (line) => self.shell?.scheduler.output.add(line),
       ...given,
@@ -130,7 +136,13 @@ export async function startWorkerShell(
   );
 
   const network = { commOptions, comm, server, listener, contact, credentials, transfers };
-  const resources = { platform, settings, ...network, executor, startThreads, store, memory };
+  const limits = {
+    sandbox: processLimitsOf(options, config).permissions,
+    memoryBytes: memory?.limit ?? 0,
+    heapMib: heapMibOf(executorSettings(settings)),
+  };
+  const jobs = { limits, clientSettings: taskClientSettings(config) };
+  const resources = { platform, settings, ...network, executor, startThreads, store, memory, jobs };
   const shell = self.shell = stack.use(new WorkerShell(options, resources, parts));
   // Registration gets a fresh deadline, because starting the threads can take a while.
   const timedOut = (ms: number) =>

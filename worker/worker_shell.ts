@@ -34,6 +34,7 @@ import type {
   StartExecutor,
   Threads,
 } from "./executor/executor.ts";
+import { DetachedJobs, type JobSettings } from "./jobs/detached_jobs.ts";
 import { Diagnostics } from "./monitoring/diagnostics.ts";
 import { reasonToExit } from "./registration/exit_on_stuck_threads.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
@@ -119,6 +120,8 @@ export interface WorkerResources {
   readonly store: Store;
   /** Enforces the memory limit; undefined with a custom store. */
   readonly memory: WorkerMemory | undefined;
+  /** The settings of detached jobs. */
+  readonly jobs: JobSettings;
 }
 
 /** A running worker. */
@@ -137,6 +140,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly driver: WorkerDriver;
   /** Routes the actor calls that tasks make. */
   readonly actorRoutes: ActorRoutes;
+  /** Runs the programs of detached jobs. */
+  readonly jobs: DetachedJobs;
   /** The connection to the scheduler. */
   readonly scheduler: SchedulerConnection;
   /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
@@ -236,6 +241,13 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       scheduler: comm.peerAddress,
       pool: this.#pool,
       despiteRestarts: this.scheduler.despiteRestarts,
+    });
+    this.jobs = new DetachedJobs({
+      ...resources.jobs,
+      platform,
+      scheduler: comm.peerAddress,
+      commOptions,
+      send: (message) => this.scheduler.stream.send(message),
     });
     this.driver = new WorkerDriver({
       clock: platform.clock,
@@ -429,7 +441,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           this.actorRoutes.remove(peer);
         },
         onStatus: (status) => this.#status.setRequested(status),
-        onRejoined: () => this.#status.setRequested("running"), // the scheduler sends tasks from now on
+        onEndProgram: (job) => this.jobs.end(job),
+        onRejoined: () => {
+          this.#status.setRequested("running"); // the scheduler sends tasks from now on
+          this.jobs.onRejoined();
+        },
       });
     } catch (error) {
       logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
@@ -474,12 +490,13 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#status.stop();
     logger.info(`Stopping worker at ${this.address}`);
     this.driver.close();
+    const jobsEnded = this.jobs.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
     await this.#listener.close();
     await this.scheduler.unregister();
     this.#scope.abort();
     this.scheduler.stream.abort();
-    await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
+    await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close(), jobsEnded]);
     await this.#server.close();
     await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
     await this.#scope.idle();

@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { tryResolveHere } from "../../runtime/modules/import_module.ts";
-import { readText } from "../../runtime/modules/local_files.ts";
+import { isUploaded, readText } from "../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./program/call_sites.ts";
@@ -187,7 +187,7 @@ function exportsOf(url: string): Exports | undefined {
   const file = url.startsWith("npm:") ? tryResolveHere(url) : url;
   // `require` can't address a module whose URL has a query, and would load another instance of it.
   if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
-  if (!runtime.may({ name: "read", path: new URL(file) })) return undefined;
+  if (!isUploaded(file) && !runtime.may({ name: "read", path: new URL(file) })) return undefined;
   if (!exportsByFile.has(file)) exportsByFile.set(file, required(file));
   return exportsByFile.get(file);
 }
@@ -205,15 +205,21 @@ interface Compilable {
 function required(file: string): Exports {
   const path = fileURLToPath(file);
   const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
+  if (isUploaded(file)) return loadedModule(path, code ?? readText(file) ?? ""); // no disk has it
   if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
+  return loadedModule(process.getBuiltinModule("node:fs").realpathSync(path), code);
+}
+
+function loadedModule(path: string, code: string): Exports {
   const module = new Module(path) as unknown as Compilable;
-  module._compile(code, process.getBuiltinModule("node:fs").realpathSync(path), "module");
+  module._compile(code, path, "module");
   return module.exports;
 }
 
 /** Whether a local file was written while this program has been running. */
 function hasChanged(url: string): boolean {
-  if (!url.startsWith("file:") || !runtime.may({ name: "read", path: new URL(url) })) return false;
+  if (!url.startsWith("file:") || isUploaded(url)) return false;
+  if (!runtime.may({ name: "read", path: new URL(url) })) return false;
   const info = process.getBuiltinModule("node:fs").statSync(new URL(url), { throwIfNoEntry: false });
   // A time in the future comes from another machine's clock, and says nothing.
   return info !== undefined && info.mtimeMs > performance.timeOrigin && info.mtimeMs <= Date.now() + 1;

@@ -16,7 +16,8 @@ import {
   type RequestedPermissions,
   wideningOf,
 } from "../../protocol/messages/types/sandbox.ts";
-import { findTaskServices } from "../../runtime/task_client_interface.ts";
+import { findDetachedProgram } from "../../runtime/detached_program.ts";
+import { findTaskServices, type TaskServices } from "../../runtime/task_client_interface.ts";
 import { CACHE_FOLDER } from "../cache/location.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
@@ -140,15 +141,20 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
     throw wrongArgument(`"allowOtherWorkers" of ${what} also needs "workers"`);
   }
   const named = permissionsFrom(options.permissions);
-  const parent = named && findTaskServices()?.sandbox;
+  const parent = named && ownSandbox();
   const widening = parent && wideningOf(named, parent);
   if (widening !== undefined) throw wrongArgument(`Cannot use "permissions" of ${what}: ${widening}`);
+}
+
+/** Returns the permissions of the calling task or detached job, if that is sandboxed. */
+function ownSandbox(): TaskServices["sandbox"] {
+  return (findTaskServices() ?? findDetachedProgram())?.sandbox;
 }
 
 /** Returns the permissions that tasks name, or else inherit from the sandboxed task that submits them. */
 export function permissionsOf({ permissions }: TaskOptions): RequestedPermissions | undefined {
   if (permissions !== undefined) return permissionsFrom(permissions);
-  const parent = findTaskServices()?.sandbox;
+  const parent = ownSandbox();
   return parent && inheritedFrom(parent);
 }
 

@@ -6,7 +6,8 @@
  * payloads. A comm never deserializes these payloads.
  */
 
-import type { TlsInfo } from "../../security/tls_session_info.ts";
+import type { JobTicket } from "../../protocol/messages/requests/detached_jobs.ts";
+import type { PeerCertificate, TlsInfo } from "../../security/tls_session_info.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { CommClosed } from "./errors.ts";
@@ -43,7 +44,12 @@ export interface JavascriptHandshake {
   readonly silence?: number;
   /** The sender's permissions, if it is a sandboxed task. The task's worker writes this field. */
   readonly sandbox?: Permissions;
+  /** Present if the sender is the program of a detached job. The job's worker writes this field. */
+  readonly job?: JobTicket;
 }
+
+/** The fields that a worker writes into the handshake of a connection that it proxies. */
+export type HandshakeStamp = Pick<JavascriptHandshake, "sandbox" | "job">;
 
 /** A connection that carries messages. */
 export interface Comm extends AsyncDisposable {
@@ -129,6 +135,8 @@ export interface Comm extends AsyncDisposable {
    * @throws {CommClosed} If the connection is closed, or the peer has already sent more data.
    */
   startMultiplexing?(accept?: (channel: Comm) => void): Channels;
+  /** Makes {@linkcode Comm.tls} name the party for which the peer acts. Absent for in-process comms. */
+  actAs?(peer: PeerCertificate): void;
   /** Flushes queued messages, then closes the connection. Idempotent. */
   close(): Promise<void>;
   /** Probes the peer's machine; see `ByteStream.sendKeepAliveProbe`. Absent for in-process comms. */

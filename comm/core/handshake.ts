@@ -8,6 +8,7 @@ import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/described.ts";
 import { isSameMinorRelease, VERSION } from "../../internal/versions.ts";
 import { isRecord, type RawMessage } from "../../protocol/messages/types/field_validators.ts";
+import { isJobTicket } from "../../protocol/messages/requests/detached_jobs.ts";
 import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
@@ -113,7 +114,7 @@ export function parseHandshake(message: unknown): HandshakeInfo {
 }
 
 function parseJavascript(javascript: RawMessage): JavascriptHandshake {
-  const { version, loop, silence, sandbox } = javascript;
+  const { version, loop, silence, sandbox, job } = javascript;
   const limits = parseMessageLimits(javascript["limits"]);
   return {
     protocol: 1,
@@ -122,6 +123,7 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
     ...sandbox !== undefined && { sandbox: permissionsFrom(sandbox) ?? {} },
+    ...isJobTicket(job) && { job: { id: job.id, secret: job.secret } },
   };
 }
 

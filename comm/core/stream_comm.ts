@@ -10,7 +10,6 @@ import { FairQueue } from "../../internal/async/fair_queue.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { sum } from "../../internal/sum.ts";
-import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { Grant } from "../../protocol/messages/types/access_grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../../protocol/framing/frames.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
@@ -24,8 +23,8 @@ import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { Multiplexer } from "../transport/multiplexer.ts";
-import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
-import type { TlsInfo } from "../../security/tls_session_info.ts";
+import type { Channels, Comm, HandshakeInfo, HandshakeStamp } from "./comm.ts";
+import type { PeerCertificate, TlsInfo } from "../../security/tls_session_info.ts";
 import { CommClosed } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
 import {
@@ -104,18 +103,20 @@ export function encodedHandshake(
 }
 
 /**
- * Returns an encoded handshake again, with the permissions of the sandboxed task that sends it.
+ * Returns an encoded handshake again, with the sandbox or the job of the code that sends it.
  *
  * @throws {Error} If `encoded` is not a whole handshake of this package, or the permissions don't fit.
  */
-export function withSandbox(encoded: Uint8Array, sandbox: Permissions): readonly Uint8Array[] {
+export function withStamp(encoded: Uint8Array, stamp: HandshakeStamp): readonly Uint8Array[] {
   const { handshakeFrames: frames, handshakeBytes: bytes } = DEFAULT_CONNECTION_LIMITS;
   const reader = new FrameReader({ frames, bytes });
   reader.push(encoded);
   const message = reader.next();
   const { javascript, ...rest } = parseHandshake(message && decodeMessage(message));
-  if (javascript === undefined) throw new HandshakeError("a sandboxed task can't connect as a Python peer");
-  const chunks = bytesOf({ ...rest, javascript: { ...javascript, sandbox } });
+  if (javascript === undefined) {
+    throw new HandshakeError("a sandboxed task or a job can't connect as a Python peer");
+  }
+  const chunks = bytesOf({ ...rest, javascript: { ...javascript, ...stamp } });
   if (sum(chunks, (chunk) => chunk.length) <= bytes) return chunks;
   throw new HandshakeError(
     `the task's permissions exceed the ${bytes} bytes of a handshake: name fewer paths and hosts`,
@@ -241,7 +242,7 @@ class StreamComm implements Comm {
   readonly localAddress: Address;
   readonly peerAddress: Address;
   readonly peerInfo: HandshakeInfo;
-  readonly tls?: TlsInfo;
+  tls?: TlsInfo;
   readonly carrier: Comm | undefined;
   readonly #terms: Terms;
   readonly #stream: ByteStream;
@@ -280,6 +281,10 @@ class StreamComm implements Comm {
       ...ends.shardBytes !== undefined && { shardBytes: ends.shardBytes },
     };
     this.#decoding = { ...decoding, values: ours.request.values };
+  }
+
+  actAs(peer: PeerCertificate): void {
+    if (this.tls !== undefined) this.tls = { ...this.tls, peer };
   }
 
   get peerIp(): string | undefined {

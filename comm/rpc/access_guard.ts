@@ -2,11 +2,14 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Access, mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
+import type { JobTicket } from "../../protocol/messages/requests/detached_jobs.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Comm } from "../core/comm.ts";
 import { releaseMismatch } from "../core/handshake.ts";
 import { NO_RUN_IN_SANDBOX } from "../../protocol/messages/types/sandbox.ts";
 import { RateLimitedLog } from "../core/rate_limited_log.ts";
+
+const NOT_FOR_JOBS = "only the scheduler serves the program of a detached job";
 
 const peers = RateLimitedLog.warnings(getLogger("distributed.comm"));
 
@@ -22,15 +25,21 @@ export interface AccessGuardOptions {
   readonly role: "scheduler" | "worker";
   /** The TLS context that holds the refusal counters. */
   readonly context: TlsContext | undefined;
+  /** Returns why the program of a detached job may not use an operation. Default: it may use none. */
+  readonly jobRefusal?: (ticket: JobTicket, op: string, access: Access, comm: Comm) => string | undefined;
 }
 
 /**
- * Returns a guard that checks the peer's release, sandbox and certificate. Without `authorization` all other
- * peers may do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
+ * Returns a guard that checks the peer's release, job, sandbox and certificate. Without `authorization` all
+ * other peers may do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
  */
-export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard {
+export function accessGuard(
+  { role, context, jobRefusal = () => NOT_FOR_JOBS }: AccessGuardOptions,
+): AccessGuard {
   return (op, access, comm) => {
-    const fault = releaseMismatch(comm.peerInfo) ?? sandboxFault(access, comm);
+    const ticket = comm.peerInfo.javascript?.job;
+    const fault = releaseMismatch(comm.peerInfo) ?? (ticket && jobRefusal(ticket, op, access, comm)) ??
+      sandboxFault(access, comm);
     if (fault !== undefined) {
       peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${fault}`);
       return `The ${role} refuses "${op}": ${fault}`;

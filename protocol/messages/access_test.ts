@@ -91,6 +91,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "profile": "OSA",
     "proxy": "A",
     "list_files": "SA",
+    "submit_job": "SA",
     "register_nanny_plugin": "A",
     "register_scheduler_plugin": "A",
     "register_worker_plugin": "A",
@@ -152,6 +153,8 @@ Deno.test("WORKER_OPERATIONS grants each operation to the intended peers", () =>
     "profile": "OSAs",
     "run": "As",
     "list_files": "SAs",
+    "check_job": "s",
+    "start_job": "s",
     "actor_execute": "SAs",
     "terminate": "As",
     "update_data": "SAs",
@@ -186,8 +189,9 @@ Deno.test("The tables close the operations that run code outside of tasks to san
       "register_nanny_plugin",
       "register_scheduler_plugin",
       "register_worker_plugin",
+      "submit_job",
     ],
-    ["list_files", "plugin-add", "run"],
+    ["check_job", "list_files", "plugin-add", "run", "start_job"],
     ["plugin_add"],
   ]);
 });

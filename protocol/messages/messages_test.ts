@@ -168,6 +168,9 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   "keep-alive": {},
   "log-event": { topic: TOPIC, msg: ANYTHING },
   "task-output": { program: TEXT, dropped: LINE_COUNT, lines: LINES },
+  "job-programs": {
+    programs: kind(same([["a", 0], ["b", null]], []), [ABSENT, ["a"], [["a"]], [["a", 1.5]]]),
+  },
   "program-output": { job: NAME, first: LINE_COUNT, lines: LINES },
   "close-stream": {},
   "steal-response": { key: KEY, state: orElse(null, kind(same("ready"), [ABSENT, 1])), stimulus_id: TEXT },
@@ -194,6 +197,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "still-assigned": { runs: kind(same([["x", 1]], []), [ABSENT, [["x"]], [["x", "1"]], ["x"]]) },
   "rejoined": { frees: NUMBER, programs: kind(same(["Client-1"], []), [ABSENT, [1], "Client-1"]) },
   "program-joined": { program: kind(same("Client-1"), [ABSENT, 1]) },
+  "end-job-program": { job: NAME },
   "program-left": { program: kind(same("Client-1"), [ABSENT, 1]) },
   "steal-request": { key: KEY, stimulus_id: TEXT },
   "cancel-compute": { key: KEY, stimulus_id: TEXT },

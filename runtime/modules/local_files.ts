@@ -7,6 +7,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
+import { findDetachedProgram } from "../detached_program.ts";
 
 const decoder = new TextDecoder();
 
@@ -18,8 +19,13 @@ export interface Unread {
   readonly why: string;
 }
 
-/** Returns the content of a `file:` URL, or why it can't be read. Never prompts for a permission. */
+/**
+ * Returns the content of a `file:` URL, or why it can't be read. Never prompts for a permission. In a
+ * detached job, the uploaded files hide those of the worker.
+ */
 export function readBytes(url: string): Uint8Array | Unread {
+  const uploaded = findDetachedProgram()?.source(url);
+  if (uploaded !== undefined) return new TextEncoder().encode(uploaded);
   const path = new URL(url);
   try {
     if (runtime.may({ name: "read", path })) return files.readSync(path);
@@ -32,6 +38,11 @@ export function readBytes(url: string): Uint8Array | Unread {
       why: isAbsent ? "there is no such file on this machine; copy it to that path" : messageOf(error),
     };
   }
+}
+
+/** Whether this is the program of a detached job, and the file at `url` was uploaded with it. */
+export function isUploaded(url: string): boolean {
+  return findDetachedProgram()?.source(url) !== undefined;
 }
 
 /** Returns the text of a local file; undefined if it can't be read. */

@@ -19,6 +19,7 @@ import { Progress } from "../extensions/diagnostics/progress.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { JobOutputs } from "../extensions/jobs/job_outputs.ts";
+import { DetachedJobs } from "../extensions/jobs/detached_jobs.ts";
 import { JobRequests } from "../extensions/jobs/job_requests.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
 import { NoWorkersTimeout } from "../extensions/no_workers/no_workers_timeout.ts";
@@ -79,6 +80,7 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new ProgramNotices(),
     new JobRequests(),
     new JobOutputs(),
+    new DetachedJobs(),
     new Semaphores(),
     new MultiLocks(),
     new Events(),

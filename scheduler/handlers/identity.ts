@@ -70,6 +70,7 @@ export function workerIdentity(worker: WorkerDescription): WorkerIdentity {
     nanny: worker.nanny,
     ...worker.certificateExpiry !== undefined && { certificate_expiry: worker.certificateExpiry },
     ...worker.hasActors && { has_actors: true },
+    ...worker.hasJobs && { has_jobs: true },
     ...metrics !== null && { metrics },
   } as WorkerIdentity;
 }

@@ -59,6 +59,7 @@ import {
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter_relay.ts";
 import type { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
+import { type SubmitHost, submitJob } from "./submit_job.ts";
 import { endInputs } from "./shuffle_barrier.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/features/retirement/workers_to_close.ts";
@@ -75,7 +76,7 @@ import { checkFunctions } from "../driver/function_hashes.ts";
 import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
 
 /** What the handlers need from their scheduler. */
-export interface OperationHost {
+export interface OperationHost extends SubmitHost {
   /** The state machine; handlers only read it. */
   readonly state: SchedulerView;
   /** Runs the state machine. */
@@ -212,6 +213,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     performance_report: refusePythonCode,
     ...host.fanOut.handlers,
     ...forwarded(host),
+    submit_job: (request, comm, signal) => submitJob(host, request, comm, signal),
     ...jobHandlers(driver, host.refusals),
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);

@@ -258,6 +258,8 @@ export function handleWorker(
       return workers.changeThreads(m, ws, message.nthreads);
     case "log-event":
       return workers.logEvent(m, ws, message);
+    case "job-programs":
+      return m.extensions.programsListed(m, ws, message);
     case "task-output":
     case "program-output":
       return m.extensions.outputArrived(m, ws, message);

@@ -4,6 +4,7 @@
  */
 
 import type { Refusals } from "../../security/live/refusals.ts";
+import { createHash } from "node:crypto";
 import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
@@ -141,6 +142,11 @@ export function checkMayCancel(
     `job ${id} belongs to ${owner === null ? "nobody" : `the certificate "${owner.name}"`}, and ` +
     `the certificate "${peer.name}" needs "administer" access to cancel the jobs of others`;
   throw refusal(comm, "cancel_job", reason, refusals);
+}
+
+/** Returns the hash of a secret, which the scheduler stores in its place. */
+export function proofOf(secret: string): string {
+  return createHash("sha256").update(secret).digest("hex");
 }
 
 /** Logs and records a refusal. Returns its error. */

@@ -22,6 +22,10 @@ const KEYS_LOGGED = 10;
 /** Writes an event to the log. */
 export function logEvent(event: SchedulerEvent): void {
   switch (event.event) {
+    case "job-program-assigned":
+      return logger.info(`Starting the program of job ${event.job}`);
+    case "job-program-ended":
+      return logger.info(`The program of job ${event.job} has ended`);
     case "client-added":
       return logClient(event.client, `Receive client connection: ${event.client}`);
     case "client-removed":

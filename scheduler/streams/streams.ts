@@ -1,6 +1,5 @@
 /** Serves the streams of clients and workers, from registration to disconnect. */
 
-import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { hostGroup } from "../../comm/core/limits/admission.ts";
@@ -23,7 +22,7 @@ import { workerStreamParts } from "../../protocol/messages/streams/worker_to_sch
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
-import { contactRefusal } from "./authorization.ts";
+import { contactRefusal, proofOf } from "./authorization.ts";
 import { contactFailure } from "../driver/reachability_check.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./message_validation.ts";
 import { isReadOnly } from "../driver/read_only_redaction.ts";
@@ -146,6 +145,7 @@ export class Streams {
       ...peer.isJournaled && { isJournaled: true },
     };
     const certificate = peer.comm.tls?.peer;
+    const job = peer.comm.peerInfo.javascript?.job?.id; // the access guard has checked the ticket
     const question = {
       op: "add-client",
       client,
@@ -153,6 +153,7 @@ export class Streams {
       ...peer.mayReconnect && { session },
       ...task !== undefined && { task },
       ...jobName !== undefined && { jobName },
+      ...job !== undefined && { job },
       ...isReadOnly(peer.comm) && { isReadOnly: true },
     } as const;
     const { refusal } = driver.ask<"add-client">(question);
@@ -349,11 +350,6 @@ export class Streams {
     log.about(comm.peerAddress, `Refused worker ${address}: ${reason}`);
     await comm.write(SCHEDULER_OPERATIONS["register-worker"].refusal(reason, clock.time()));
   }
-}
-
-/** Hash of a client's secret. */
-function proofOf(secret: string): string {
-  return createHash("sha256").update(secret).digest("hex");
 }
 
 /** Returns the identity in a peer's certificate, which survives renewal; null without TLS. */

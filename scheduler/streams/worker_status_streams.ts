@@ -70,7 +70,8 @@ export class WorkerStatusStreams {
 function withoutMetrics(workers: SchedulerIdentity["workers"]): SchedulerIdentity["workers"] {
   return Object.fromEntries(
     Object.entries(workers).map(([address, worker]) => {
-      const { metrics: _metrics, last_seen: _seen, has_actors: _actors, ...lasting } = worker;
+      const { metrics: _metrics, last_seen: _seen, has_actors: _actors, has_jobs: _jobs, ...lasting } =
+        worker;
       return [address, lasting];
     }),
   ) as SchedulerIdentity["workers"];

@@ -5,8 +5,9 @@
 
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
+import type { HandshakeStamp } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { withSandbox } from "../../comm/core/stream_comm.ts";
+import { withStamp } from "../../comm/core/stream_comm.ts";
 import { probePort } from "../../comm/core/tcp_probe.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
@@ -37,34 +38,55 @@ interface ProxiedConnection {
   readonly relay: ConnectionRelay;
   /** Counts the bytes that the task sends, to decide when to acknowledge them. */
   readonly receipts: Receipts;
-  /** Whether the next chunk is the handshake of a sandboxed task. */
+  /** Whether the next chunk is a handshake that must be stamped. */
   awaitsHandshake: boolean;
+}
+
+/** The limits that a proxy puts on connections. */
+export interface ProxyRules {
+  /** Throws if the address may not be dialled. */
+  checkAddress(address: string): void;
+  /**
+   * Written into each handshake, where the sender can't remove it. Undefined if the peer needs to know
+   * nothing.
+   */
+  readonly stamp: HandshakeStamp | undefined;
+}
+
+/** Returns the rules for tasks with these permissions. Default: whatever the worker may reach. */
+export function rulesOfTasks(
+  { permissions, isChosen }: ProxiedSandbox = { permissions: { net: true }, isChosen: false },
+): ProxyRules {
+  return {
+    checkAddress: (address) => checkNet(address, permissions),
+    stamp: isChosen ? { sandbox: permissions } : undefined,
+  };
 }
 
 /** Proxies the connections of the tasks in one thread or process. */
 export class TaskConnectionProxy implements ProxyServer {
   readonly #commOptions: () => Promise<CommOptions>;
   readonly #answer: (message: ProxyMessage) => void;
-  readonly #sandbox: ProxiedSandbox;
+  readonly #rules: ProxyRules;
   readonly #despiteRestarts: DespiteRestarts;
   readonly #connections = new Map<number, ProxiedConnection>();
 
   /**
    * @param commOptions Returns the options to dial with; not called until a task opens a connection.
    * @param answer Sends a message to the thread or process.
-   * @param sandbox The tasks' permissions. Default: whatever the worker may reach.
+   * @param rules Default: those of tasks without a sandbox.
    * @param despiteRestarts Repeats a dial of the scheduler while that restarts. Default: one attempt.
    */
   constructor(
     commOptions: () => Promise<CommOptions>,
     answer: (message: ProxyMessage) => void,
-    sandbox: ProxiedSandbox = { permissions: { net: true }, isChosen: false },
+    rules: ProxyRules = rulesOfTasks(),
     despiteRestarts: DespiteRestarts = (attempt) => attempt(),
   ) {
     this.#despiteRestarts = despiteRestarts;
     this.#commOptions = commOptions;
     this.#answer = answer;
-    this.#sandbox = sandbox;
+    this.#rules = rules;
   }
 
   handle(message: ProxyMessage): void {
@@ -77,7 +99,7 @@ export class TaskConnectionProxy implements ProxyServer {
         dialled: Promise.withResolvers(),
         relay: new ConnectionRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
         receipts: new Receipts(),
-        awaitsHandshake: this.#sandbox.isChosen,
+        awaitsHandshake: this.#rules.stamp !== undefined,
       };
       this.#connections.set(id, connection);
       void this.#open(message, connection);
@@ -100,7 +122,7 @@ export class TaskConnectionProxy implements ProxyServer {
   ): Promise<void> {
     const { id, address, expect } = message;
     try {
-      checkNet(address, this.#sandbox.permissions);
+      this.#rules.checkAddress(address);
       const { signal } = connection.closed;
       if (expect === "machine") {
         // Probe with plain TCP instead of TLS. A busy peer would not answer a TLS handshake. An idle peer
@@ -151,13 +173,13 @@ export class TaskConnectionProxy implements ProxyServer {
   }
 
   /**
-   * Writes the sandbox into the task's handshake, where the task can't remove it. The peer then keeps what
-   * the task submits inside that sandbox. If the chunk is no handshake, ends the connection instead.
+   * Stamps a handshake. The peer then keeps what the sender submits inside its sandbox or its job. If the
+   * chunk is no handshake, ends the connection instead.
    */
   #stamp(id: number, connection: ProxiedConnection, bytes: ArrayBuffer): readonly Uint8Array[] | undefined {
     connection.awaitsHandshake = false;
     try {
-      return withSandbox(new Uint8Array(bytes), this.#sandbox.permissions);
+      return withStamp(new Uint8Array(bytes), this.#rules.stamp ?? {});
     } catch (error) {
       this.#end(id, connection, false);
       this.#answer({ kind: "end", id, error: messageOf(error) });

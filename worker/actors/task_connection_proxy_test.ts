@@ -12,7 +12,7 @@ import { ProxiedConnections } from "../executor/guest/proxied_connections.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import { TaskCredentials } from "./task_credentials.ts";
-import { TaskConnectionProxy } from "./task_connection_proxy.ts";
+import { rulesOfTasks, TaskConnectionProxy } from "./task_connection_proxy.ts";
 
 /** A task's side and the worker's side of the proxy, joined by an asynchronous, ordered channel. */
 function joined(
@@ -26,7 +26,7 @@ function joined(
   const server = new TaskConnectionProxy(
     () => Promise.resolve(options),
     soon((message) => connections.handle(message)),
-    permissions && { permissions, isChosen: false },
+    rulesOfTasks(permissions && { permissions, isChosen: false }),
   );
   const connections = new ProxiedConnections(soon((message) => server.handle(message)));
   return { connections, server };

@@ -15,6 +15,7 @@ import {
   type KeepResults,
   parseWorkerCommand,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { JobId } from "../../protocol/messages/monitoring/jobs.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Rejoin, Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
@@ -45,6 +46,8 @@ export interface CommandEffects {
   readonly onConsole: (isWanted: boolean) => void;
   /** Called when a peer has left the cluster. */
   readonly onPeerGone: (peer: Address) => void;
+  /** Called when the program of a detached job must end. */
+  readonly onEndProgram?: (job: JobId) => void;
   /** Called when the worker agrees with a restarted scheduler on its results and tasks. */
   readonly onRejoined?: () => void;
 }
@@ -129,6 +132,9 @@ export class SchedulerCommands {
         case "rejoined":
           this.#driver.executor.programs?.reset(command.programs);
           this.#rejoin(command.frees);
+          break;
+        case "end-job-program":
+          this.#effects.onEndProgram?.(command.job);
           break;
         case "tell-console":
           this.#effects.onConsole(command.wanted);

@@ -4,8 +4,10 @@ import { commandGroup } from "../command_group.ts";
 import type { Subcommand } from "../subcommand.ts";
 import { LOGS } from "./logs.ts";
 import { CANCEL, LIST, SHOW } from "./records.ts";
+import { SUBMIT } from "./submit.ts";
 
 const JOB_COMMANDS: Readonly<Record<string, Subcommand>> = {
+  submit: SUBMIT,
   list: LIST,
   show: SHOW,
   logs: LOGS,

@@ -123,7 +123,8 @@ function noteDropped(count: number, whose: string): void {
   }
 }
 
-function note(text: string): void {
+/** Prints a remark of the command itself, apart from the job's output. */
+export function note(text: string): void {
   write("stderr", `(${printable(text)})\n`);
 }
 

@@ -4,6 +4,7 @@
  * `deno.json`.
  */
 
+import { findDetachedProgram } from "../../../runtime/detached_program.ts";
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
 import { foldersAbove, programUrl, readText } from "../../../runtime/modules/local_files.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
@@ -35,6 +36,8 @@ const LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
 
 /** Reads the import map scopes of the running program. */
 export function readScopes(): ScopedNames {
+  const detached = findDetachedProgram();
+  if (detached !== undefined) return detached.resolve;
   const root = runtime.name === "Deno" ? rootOf(programUrl()) : undefined;
   if (root === undefined || !isInUse(root)) return () => undefined;
   const shared = scopesOf(root);

@@ -183,7 +183,7 @@ export function readModuleGraph(
 }
 
 /** Returns what fixes the versions of the packages among `targets`, and of remote modules. */
-function pinsOf(
+export function pinsOf(
   targets: string[],
   pins: WebPins[],
   importer?: string,
@@ -243,7 +243,7 @@ export function* localTexts(
 }
 
 /** Returns the source to upload. Only Deno compiles TypeScript as workers do, so others send it unchanged. */
-function runnable(url: string, text: string): string {
+export function runnable(url: string, text: string): string {
   if (/\.(?:json|m?js)$/.test(new URL(url).pathname)) return text;
   if (!isTypeScript(url)) {
     throw wrongArgument(`Cannot upload "${url}": only ES modules without JSX, and JSON, can be sent`);

@@ -82,6 +82,8 @@ export interface WorkerIdentity {
   readonly certificate_expiry?: number;
   /** Not in Dask: true if the worker hosts or is creating an actor; otherwise absent. */
   readonly has_actors?: boolean;
+  /** Not in Dask: true while it runs the program of a detached job. */
+  readonly has_jobs?: boolean;
   /** Metrics from the latest heartbeat. */
   readonly metrics: WorkerMetrics;
 }

@@ -58,6 +58,13 @@ const LIST_FILES = {
   process: NAME,
 };
 const JOB = { id: "0123abcd", tasks: {} };
+const CWD = kind(same("/home"), [ABSENT, 1]);
+const JOB_LAUNCH = {
+  program: kind(same(new Uint8Array(1)), [ABSENT, "main.ts"]),
+  args: kind(same(["--day", ""], []), [ABSENT, "a", [1]]),
+  env: kind(same({ DAY_1: "" }, {}), [ABSENT, { DAY: 1 }, { "AWS_*": "" }, { "A,B": "" }]),
+  cwd: CWD,
+};
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
@@ -458,6 +465,8 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   shuffle_restrict_task: [{ id: NAME, run_id: NUMBER, key: KEY, worker: NAME }, UNREAD],
   shuffle_barrier: [{ id: NAME, run_id: NUMBER, consistent: flag(true) }, NOTHING],
 
+  submit_job: [{ ...JOB_LAUNCH, submission: NAME, name: NAME }, kind(same("0123abcd"), [null, 1])],
+
   // Fan-out requests to workers and nannies
   broadcast: [{ msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR }, UNREAD],
   list_files: [{ ...LIST_FILES, workers: EXCLUDE }, UNREAD],
@@ -537,6 +546,11 @@ const WORKER: Rows<typeof WORKER_OPERATIONS> = {
     ]),
   ],
   list_files: [LIST_FILES, UNREAD],
+  check_job: [{ cwd: CWD, variables: kind(same(["DAY"], []), [ABSENT, ["A*"]]) }, kind(same(null, "no"))],
+  start_job: [
+    { ...JOB_LAUNCH, ticket: kind(same({ id: "a", secret: "b" }), [ABSENT, { id: "a" }]) },
+    NOTHING,
+  ],
   run: [
     {
       body: kind(same(new Uint8Array(1)), [ABSENT, "f"]),

@@ -27,6 +27,7 @@ import { COORDINATION } from "./coordination.ts";
 import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
 import type { SchedulerIdentity, WorkerIdentity } from "../monitoring/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
+import { DETACHED_JOB_OPERATIONS } from "./detached_jobs.ts";
 import { JOB_REQUESTS } from "./jobs.ts";
 import {
   isHeartbeatWorkerReply,
@@ -302,6 +303,7 @@ export const SCHEDULER_OPERATIONS = named({
   ...COORDINATION,
   ...FAN_OUT_REQUESTS,
   ...JOB_REQUESTS,
+  ...DETACHED_JOB_OPERATIONS,
   "add_keys": {
     access: WORKERS,
     answer: "small",

@@ -41,6 +41,7 @@ import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { type Profile, profiled } from "../monitoring/profile.ts";
 import type { ProgramId } from "../types/programs.ts";
 import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
+import { JOB_PROCESS_OPERATIONS } from "./detached_jobs.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
@@ -241,6 +242,7 @@ export const WORKER_OPERATIONS = named({
     reply: speeds,
     mayWait: true,
   },
+  ...JOB_PROCESS_OPERATIONS,
   ...DASK_REQUESTS,
   // The caller mistook this worker for a scheduler, so refuse in the format that a scheduler would use.
   "register-client": misplaced(SCHEDULER_OPERATIONS["register-client"]),

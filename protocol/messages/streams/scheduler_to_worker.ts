@@ -3,6 +3,7 @@
  * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  */
 
+import { parseEndJobProgram } from "./detached_programs.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import {
   type Address,
@@ -427,6 +428,7 @@ export const WORKER_COMMANDS = named({
   },
   "program-joined": { access: THE_SCHEDULER, parse: aboutProgram("program-joined") },
   "program-left": { access: THE_SCHEDULER, parse: aboutProgram("program-left") },
+  "end-job-program": { access: THE_SCHEDULER, parse: parseEndJobProgram },
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
   ...REJOIN_COMMANDS,

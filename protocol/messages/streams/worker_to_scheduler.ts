@@ -5,6 +5,7 @@
 
 import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
+import { parseJobPrograms } from "./detached_programs.ts";
 import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
 import {
   type Address,
@@ -362,6 +363,7 @@ export const WORKER_STREAM = named({
   "keep-alive": { access: WORKERS, parse: unchecked<KeepAlive> },
   "log-event": { access: WORKERS, parse: parseLogEvent },
   "task-output": { access: WORKERS, parse: parseTaskOutput },
+  "job-programs": { access: WORKERS, parse: parseJobPrograms },
   "program-output": { access: WORKERS, parse: parseProgramOutput },
   "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },
   "steal-response": { access: WORKERS, parse: parseStealResponse },

@@ -3,6 +3,7 @@
  * `stimulus_cancel`, …).
  */
 
+import { isTaskClient } from "../../../protocol/messages/types/programs.ts";
 import { assert } from "../../../internal/assert.ts";
 import type { CancelKeys } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -25,6 +26,12 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
     const refusal = `Cannot register client "${client}": a client with that name is already registered`;
     return m.answer(ask, { op: "add-client", refusal });
   }
+  const job = stimulus.job && m.features.jobs.find(stimulus.job);
+  if (stimulus.job !== undefined && (job?.state !== "running" || job.isClosed || isTaskClient(client))) {
+    const refusal =
+      `Cannot register client "${client}": its job has ended, or its name is that of a task's client`;
+    return m.answer(ask, { op: "add-client", refusal });
+  }
   const cs = new ClientState(client, m.now, session);
   cs.isReadOnly = isReadOnly;
   cs.jobName = stimulus.jobName ?? cs.jobName;
@@ -33,6 +40,7 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
   m.clients.set(client, cs);
+  if (job !== undefined) m.features.jobs.attach(job, cs);
   m.journal?.clientChanged(cs);
   m.answer(ask, { op: "add-client" });
   m.emit({ event: "client-added", client });

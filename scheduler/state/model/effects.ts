@@ -9,6 +9,8 @@ import type { Address, ClientId, Key } from "../../../protocol/messages/types/fi
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerDescription } from "./worker_state.ts";
+import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
+import type { ProgramAccess } from "./detached_job.ts";
 import type { FactChange } from "./journal_facts.ts";
 
 /** Whether a client was registered. */
@@ -126,6 +128,8 @@ export interface WorkerLoss {
 
 /** An event, for the log and other observers. */
 export type SchedulerEvent =
+  | { readonly event: "job-program-assigned"; readonly job: JobId; readonly access: ProgramAccess }
+  | { readonly event: "job-program-ended"; readonly job: JobId }
   | { readonly event: "client-added"; readonly client: ClientId }
   | { readonly event: "client-removed"; readonly client: ClientId }
   /** The client's connection broke. The keys that it wants are kept for `seconds`. */

@@ -15,6 +15,7 @@ import type { CoordinationMessage } from "../../../protocol/messages/requests/co
 import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
+import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Job } from "./job.ts";
@@ -63,6 +64,8 @@ export interface Extension {
   logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown): void;
   /** A worker sent console output of a job. */
   outputArrived?(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void;
+  /** A worker listed the programs of its detached jobs. */
+  programsListed?(m: SchedulerMachine, ws: WorkerState, message: JobPrograms): void;
   /** Workers gained or lost replicas. Called once per batch of stimuli. */
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether this extension told a worker to fetch a result, so that the worker's `add-keys` is trusted. */
@@ -223,6 +226,10 @@ export class Extensions {
 
   outputArrived(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void {
     for (const extension of this.#all) extension.outputArrived?.(m, ws, message);
+  }
+
+  programsListed(m: SchedulerMachine, ws: WorkerState, message: JobPrograms): void {
+    for (const extension of this.#all) extension.programsListed?.(m, ws, message);
   }
 
   copiesChanged(m: SchedulerMachine): void { // hot: per batch

@@ -7,6 +7,7 @@ import type { CoordinationRequest } from "../../../protocol/messages/requests/co
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { JOB_REQUESTS } from "../../../protocol/messages/requests/jobs.ts";
 import type { TaskFilter } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import type { DetachedJobRequest } from "./detached_job.ts";
 
 /**
  * Starts tracking the progress of some tasks and their dependencies. Only the scheduler's own I/O layer sends
@@ -81,6 +82,7 @@ export type ExtensionRequest =
   | DashboardRequest
   | AskProgress
   | JobRequest
+  | DetachedJobRequest
   | AwaitProgress
   | BeginProgress
   | CoordinationRequest

@@ -14,6 +14,7 @@ import type {
   FunctionHash,
   Key,
 } from "../../../protocol/messages/types/field_validators.ts";
+import type { DetachedJobFact } from "./detached_job.ts";
 import type { Pickled, Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 /** The scheduler's identity, and counters that must not repeat after a restart. */
@@ -274,6 +275,7 @@ export interface FactKinds {
   /** The position of a job's next line of output, and the number of lines that its detached program wrote. */
   "job-output": [id: [job: string], value: { end: number; programLines: number }];
   "job-lines": [id: [job: string, position: number], value: { lines: readonly OutputLineFact[] }];
+  "detached-job": [id: [job: string], value: DetachedJobFact];
   "fire-and-forget": [id: [key: Key], value: Marker];
   "dataset": [id: [name: Key], value: { data: unknown; keys: readonly Key[] }];
   "variable": [id: [name: Key], value: SharedValue];
@@ -323,6 +325,7 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "job-failures": true,
     "job-output": true,
     "job-lines": true,
+    "detached-job": true,
     "fire-and-forget": true,
     "dataset": true,
     "variable": true,

@@ -252,12 +252,16 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
     return count;
   }
 
-  /** Whether no task is waiting or running, and no graph is still being turned into tasks. */
+  /**
+   * Whether no task is waiting or running, no graph is still being turned into tasks, and no job is detached.
+   */
   get isIdle(): boolean {
     if (this.queuedCount > 0 || this.promised.graphs.size > 0 || !this.features.holdBack.isEmpty) {
       return false;
     }
-    for (const ws of this.workers.values()) if (ws.processing.size > 0 || ws.isMakingGraphs) return false;
+    for (const ws of this.workers.values()) {
+      if (ws.processing.size > 0 || ws.isMakingGraphs || ws.programCount > 0) return false;
+    }
     return true;
   }
 

@@ -21,6 +21,7 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientSession } from "./client_state.ts";
 import type { ExtensionRequest } from "./extension_requests.ts";
+import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { JobOwner } from "./job.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
@@ -39,6 +40,8 @@ export interface AddClient {
   readonly task?: Key;
   /** Name of the client's job, should it submit tasks. Default: `unnamed`. */
   readonly jobName?: string;
+  /** The detached job whose program has opened the client. Default: none. */
+  readonly job?: JobId;
   /** The client's certificate. Default: none, without TLS. */
   readonly owner?: JobOwner;
   /** Whether the client has read-only access. Default: false. */

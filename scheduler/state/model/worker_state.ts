@@ -99,6 +99,8 @@ export interface WorkerDescription {
   readonly certificateExpiry?: number;
   /** Whether the worker hosts an actor, or is creating one. */
   readonly hasActors: boolean;
+  /** Set while the worker runs the program of a detached job. */
+  readonly hasJobs?: true;
 }
 
 /** Sliding-window minimum of a worker's unmanaged memory: the process memory that does not hold results. */
@@ -230,6 +232,8 @@ export class WorkerState {
    * Whether this worker is turning a Python graph into tasks. That counts as work, though it is not a task.
    */
   isMakingGraphs = false;
+  /** Number of detached jobs whose programs it runs. */
+  programCount = 0;
   /** When the worker's certificate expires, in seconds since the epoch; null without TLS. */
   certificateExpiry: number | null;
   /** Whether the worker's certificate has expired. Such a worker is not running. */
@@ -335,5 +339,6 @@ export function describeWorker(ws: WorkerState): WorkerDescription {
     nanny: info.nanny ?? null,
     ...ws.certificateExpiry !== null && { certificateExpiry: ws.certificateExpiry },
     hasActors: ws.actors.size > 0,
+    ...ws.programCount > 0 && { hasJobs: true },
   };
 }

@@ -363,6 +363,7 @@ function comparable(to: string, message: Json, runtime: Runtime): string[] {
     case "free-functions":
     case "program-joined":
     case "program-left":
+    case "end-job-program":
     case "tell-console":
       return [];
     case "compute-task":

@@ -12,6 +12,8 @@ import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { fromBase64, loadVectors } from "../protocol/vectors.ts";
 import { registration } from "../peers/registration.ts";
 
+const NO_PROGRAM = { program: new Uint8Array(0), args: ["a"], env: { DAY: "1" }, cwd: "/no/such/directory" };
+
 /** One message. */
 export interface Seed {
   /** As it is on the wire. */
@@ -382,6 +384,12 @@ function ownMessages(): unknown[] {
     [{ op: "task-retried", key: "inc-1" }, { op: "adjust-heartbeat-interval", interval: 5 }],
     { op: "restart", timeout: 0, wait_for_workers: false },
     { op: "outer_hosts" },
+    // No machine has this directory, so nothing is started.
+    { op: "submit_job", submission: "s", name: "n", ...NO_PROGRAM },
+    { op: "start_job", ticket: { id: "0123abcd", secret: "s" }, ...NO_PROGRAM },
+    { op: "check_job", cwd: NO_PROGRAM.cwd, variables: ["DAY"] },
+    [{ op: "job-programs", programs: [["0123abcd", null], ["4567abcd", 1]] }],
+    [{ op: "end-job-program", job: "0123abcd" }],
     { op: "list_files", paths: ["no-such-file"], directory: "/", detail: "files", process: "p", workers: [] },
     { op: "register_nanny", address: "tcp://127.0.0.1:9", extra: {} },
     { op: "unregister", address: "tcp://127.0.0.1:9", ...stimulus },

@@ -150,6 +150,7 @@ export class Targets {
       case "free-functions":
       case "program-joined":
       case "program-left":
+      case "end-job-program":
       case "tell-console":
       case "still-held":
       case "still-assigned":

@@ -82,6 +82,7 @@ export function checkDraining(
     "A worker is being drained after its retirement has ended",
   );
   assert(!worker.pool.running.has(worker), "A draining worker is back in the running set");
+  if (worker.programCount > 0 && !retirement.isThorough) return worker.programCount;
   const isRenewal = now >= renewal.at;
   // Forget the requests for results that were released meanwhile. Otherwise they would count as missing
   // replicas, and lengthen the delay before requests are repeated.

@@ -224,7 +224,11 @@ function keepRunning(m: SchedulerMachine, { worker, stimulusId, previous }: Reti
     !worker.hasLeft,
     () => `Worker ${worker.address} has left, but still has results that can't be copied elsewhere`,
   );
-  const reason = hostsActors(worker) ? "actors can't be moved" : m.features.reachability.reason(worker);
+  const reason = worker.programCount > 0
+    ? "the program of a detached job can't be moved"
+    : hostsActors(worker)
+    ? "actors can't be moved"
+    : m.features.reachability.reason(worker);
   const event = { event: "retire-refused", worker: worker.address, stuck, stimulusId } as const;
   m.emit(reason === undefined ? event : { ...event, reason });
   m.extensions.logEvent(m, [worker.address], { action: "could-not-retire", stimulus_id: stimulusId });

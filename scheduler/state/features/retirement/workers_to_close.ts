@@ -49,7 +49,7 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
   const wanted = options.n ?? (options.target === undefined ? undefined : total - options.target);
   const n = wanted === undefined ? undefined : Math.max(wanted, 0);
   const candidates = [...m.workers.values()]
-    .filter((ws) => ws.longRunning.size === 0 && !m.extensions.needsWorker(ws))
+    .filter((ws) => ws.longRunning.size === 0 && ws.programCount === 0 && !m.extensions.needsWorker(ws))
     .sort(byCost);
   let limit = sum(candidates, (ws) => ws.memoryLimit);
   // A worker without a memory limit can take all results; Dask counts it as able to take none.

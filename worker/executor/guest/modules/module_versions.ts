@@ -25,7 +25,10 @@ import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/modules/module_graph.ts`. */
 export interface ModuleVersions {
-  /** Version and SHA-256 of each file, by URL. The SHA-256 is empty if the client lacks the file. */
+  /**
+   * Version and SHA-256 of each file, by URL. The SHA-256 is empty if the client lacks the file. A file with
+   * an empty version keeps its URL.
+   */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** The client's import map. */
   readonly imports: Readonly<Record<string, string>>;
@@ -120,7 +123,7 @@ export async function importFailure(failure: unknown): Promise<unknown> {
 
 function withVersion(url: string, { files }: ModuleVersions): string {
   const version = Object.hasOwn(files, url) ? files[url]?.[0] : undefined;
-  return version === undefined ? url : `${url}${url.includes("?") ? "&" : "?"}version=${version}`;
+  return version ? `${url}${url.includes("?") ? "&" : "?"}version=${version}` : url;
 }
 
 /** Removes the version parameter from all URLs in a message. */

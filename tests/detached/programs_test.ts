@@ -1,0 +1,206 @@
+// What the program of a detached job can do, and may do.
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { readProgram } from "../../cli/commands/job/upload.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { JobCluster } from "../support/clusters/job_cluster.ts";
+
+const CONNECT = `import { Client } from "@dask/distributed";
+  await using client = await Client.connect(undefined, { config: "absent.yaml", nWorkers: 7 });`;
+const ATTEMPT =
+  `const attempt = async (f) => console.log(await Promise.try(f).then(() => "allowed", String));`;
+
+Deno.test("dask job submit", async (t) => {
+  await using cluster = await JobCluster.start();
+  const run = (name: string, source: string, ...args: string[]) => {
+    cluster.write(name, source);
+    return cluster.submit([name, "--wait", ...args], { FROM_HERE: "copied-secret" });
+  };
+
+  await t.step("says what to grant if no worker may start processes", async () => {
+    assertMatch((await run("none.ts", "")).stderr, /no TypeScript worker is running.*--allow-run=deno/);
+    await using _worker = await cluster.startWorker([]);
+    const { code, stderr } = await run("none.ts", "");
+    assertMatch(
+      stderr,
+      /no worker can run it.\n +tls:.*: it may not start processes. Give the worker --allow-run=deno/,
+    );
+    assertEquals(code, 1);
+    await assertRejects(() => cluster.record("none.ts"), Error, "has no job");
+  });
+
+  const key = JSON.parse(Deno.readTextFileSync(cluster.path("worker.yaml"))).distributed.comm.tls.worker.key;
+  const worker = await cluster.startWorker(
+    [`--allow-run=${Deno.execPath()}`, "--allow-env", "--allow-sys"],
+    ["--name", "w"],
+    { DASK_DISTRIBUTED__COMM__TLS__WORKER__KEY: key },
+  );
+
+  await t.step("runs a program as deno run does", async () => {
+    cluster.write("lib/fail.ts", `export function fail(): never {\n  throw new RangeError("bad day");\n}`);
+    const { code, stdout, stderr } = await run(
+      "main.ts",
+      `#!/usr/bin/env deno
+      import { fail } from "lib/fail.ts";
+      import process from "node:process";
+      const { main, url } = import.meta;
+      console.log(JSON.stringify([main, url, Deno.mainModule, Deno.args, process.argv.slice(2), Deno.cwd()]));
+      console.log(await new Response(Deno.stdin.readable).text() === "");
+      setTimeout(fail, 1);`,
+      ...["--", "--day", "a b", "--"],
+    );
+    const [url, args] = [pathToFileURL(`${cluster.project}/main.ts`).href, ["--day", "a b", "--"]];
+    assertEquals(stdout, `${JSON.stringify([true, url, url, args, args, cluster.project])}\ntrue\n`);
+    assertMatch(stderr, /Uncaught RangeError: bad day\n(?:.*\n)*? +at \S*fail .*project\/lib\/fail.ts:2:9/);
+    const { state, exitCode, owner, worker } = await cluster.record("main.ts");
+    assertEquals([code, state, exitCode, worker], [1, "failed", 1, "w"]);
+    assertStringIncludes(owner, "CN=ann");
+  });
+
+  await t.step("exits with the program's code, also if that leaves its client open", async () => {
+    const source =
+      `${CONNECT} client.submit(() => new Promise(() => {})); await client.nthreads(); Deno.exit(7);`;
+    assertEquals((await run("exit.ts", source, "--name", "seven")).code, 7);
+    const { state, tasks } = await cluster.record("seven");
+    assertEquals([state, tasks.pending], ["failed", 0]);
+  });
+
+  await t.step("runs functions, modules, Bags, actors and scattered values, with two clients", async () => {
+    cluster.write("lib/rates.json", '{ "USD": 2 }');
+    cluster.write("lib/half.js", "const by = 2; export const half = (x) => x / by;");
+    cluster.write("lib/named.ts", "export const negate = (x: number) => -x;");
+    cluster.write(
+      "lib/tasks.ts",
+      `import rates from "./rates.json" with { type: "json" };
+      export const convert = (x: number) => x * rates.USD;
+      export class Counter { n = 0; add(x: number) { return this.n += convert(x); } }`,
+    );
+    const { stdout, stderr } = await run(
+      "all.ts",
+      `import { remoteModule } from "@dask/distributed";
+      import * as bag from "@dask/distributed/bag";
+      import { convert, Counter } from "lib/tasks.ts";
+      import { half } from "./lib/half.js";
+      ${CONNECT}
+      await using other = await Client.connect();
+      const offset = 10;
+      const named = remoteModule(import.meta.resolve("./lib/named.ts"), { upload: true });
+      const large = await client.scatter(new Uint8Array(5e6).fill(1));
+      const counter = await client.actor(Counter);
+      console.log(JSON.stringify([
+        await client.gather(client.map((x: number) => x + offset, [1, 2])),
+        await other.submit(convert, 4).result(),
+        await client.submit(half, 4).result(),
+        await client.submit(named.negate, 4).result(),
+        (await client.submit((bytes: Uint8Array) => bytes.map((x) => 2 * x), large).result()).at(-1),
+        await counter.add(3),
+        await bag.from(client, [1, 2, 3]).map(convert).toArray(),
+      ]));`,
+    );
+    assertEquals(stdout, "[[11,12],8,2,-4,2,6,[2,4,6]]\n", stderr);
+    const { state, functions } = await cluster.record("all.ts");
+    assertEquals([state, functions.find(({ name }) => name === "convert")?.done], ["finished", 1]);
+  });
+
+  await t.step("runs an example from the checkout, in another directory", async () => {
+    const main = fileURLToPath(new URL("../../examples/sweep/main.ts", import.meta.url));
+    const { code, stdout, stderr } = await cluster.submit([main, "--wait", "--cwd", "/", "--", "100"]);
+    assertEquals([code, stdout.match(/^strike .* ± \d/gm)?.length], [0, 12], stderr);
+  });
+
+  await t.step("passes variables, which no log or file of the cluster gets, and no credential", async () => {
+    const source = `const { GIVEN, FROM_HERE } = Deno.env.toObject();
+      console.log(GIVEN.length, FROM_HERE.length, JSON.stringify(Deno.env.toObject()).includes("PRIVATE KEY"));`;
+    const { stdout } = await run("env.ts", source, "--env", "GIVEN=given=secret", "--env", "FROM_HERE");
+    assertEquals(stdout, "12 13 false\n");
+    const stored = Array.from(
+      Deno.readDirSync(cluster.path("state")),
+      ({ name }) => Deno.readTextFileSync(cluster.path(`state/${name}`)),
+    ).join();
+    assertStringIncludes(stored, "env.ts");
+    const dump = Deno.inspect(await cluster.ask("admin", SCHEDULER_OPERATIONS.dump_state, { exclude: [] }), {
+      depth: 99,
+    });
+    assertNotMatch(stored + dump + cluster.scheduler.stderr + worker.stderr, /(?:given=|copied-)secret/);
+  });
+
+  await t.step("gives an administrator's program only submit access, and not the worker's", async () => {
+    cluster.write(
+      "rights.ts",
+      `${CONNECT} ${ATTEMPT}
+      await attempt(() => client.submit(() => 1).result());
+      await attempt(() => client.run(() => 1));
+      await attempt(() => client.retireWorkers({ names: ["w"] }));
+      const [address] = Object.keys(await client.nthreads());
+      await attempt(() => globalThis[Symbol.for("@dask/distributed/detachedProgram")].open(address, "worker"));`,
+    );
+    const command = cluster.follow("rights.ts", [], "admin");
+    await command.ended;
+    const [submit, run = "", retire = "", direct = ""] = command.stdout.split("\n");
+    assertEquals(submit, "allowed", command.stderr);
+    for (const line of [run, retire]) {
+      assertStringIncludes(line, 'a detached job has at most "submit" access');
+    }
+    assertStringIncludes(direct, "reaches workers through the scheduler");
+  });
+
+  await t.step("starts one job for a repeated request", async () => {
+    const program = encodeMsgpack(await readProgram(cluster.write("once.ts", "")));
+    const request = { submission: "same", name: "once", program, args: [], env: {}, cwd: "/" };
+    const submit = () => cluster.ask("ann", SCHEDULER_OPERATIONS.submit_job, request);
+    const [id, ...others] = [...await Promise.all([submit(), submit()]), await submit()];
+    assertEquals(others, [id, id]);
+    await worker.line(new RegExp(`job ${id} has ended`));
+    assertEquals(worker.stderr.split(`Started the program of job ${id}`).length, 2);
+  });
+
+  await t.step("refuses a bad program, directory or variable before anything starts", async () => {
+    const cases: readonly (readonly [string, string[], RegExp])[] = [
+      ['import "./absent.ts";', [], /bad.ts", which imports ".\/absent.ts": Module not found/],
+      ["const = 1;", [], /Cannot upload ".*bad.ts": /],
+      ["", ["--cwd", "/no/such"], /lacks the working directory "\/no\/such".*--cwd/],
+      ["", ["--env", "NOT_SET_HERE"], /--env NOT_SET_HERE: that variable is not set/],
+    ];
+    for (const [source, args, pattern] of cases) {
+      const { code, stderr } = await run("bad.ts", source, ...args);
+      assertMatch(stderr, pattern);
+      assert(code > 0);
+    }
+    await assertRejects(() => cluster.record("bad.ts"), Error, "has no job");
+  });
+
+  await t.step("keeps a program and its tasks in the worker's sandbox", async () => {
+    worker.kill();
+    await worker.ended;
+    const data = cluster.write("data/a.txt", "a");
+    const flags = ["--executor", "processes", "--task-permissions", `read=${cluster.project}/data`];
+    await cluster.startWorker([`--allow-run=${Deno.execPath()}`, "--allow-env"], flags);
+    const { code, stdout, stderr } = await run(
+      "sandbox.ts",
+      `import { convert } from "lib/tasks.ts";
+      ${CONNECT} ${ATTEMPT}
+      const read = (path) => Deno.readTextFileSync(path);
+      console.log(read("${data}"), Deno.env.get("DAY"), await client.submit(convert, 2).result(), import.meta.main);
+      await attempt(() => read("${cluster.path("worker.yaml")}"));
+      await attempt(() => Deno.env.get("HOME"));
+      await attempt(() => client.submit(read, "${cluster.path("worker.yaml")}").result());
+      await attempt(() => client.with({ permissions: "net" }));
+      Deno.exitCode = 4;`,
+      ...["--env", "DAY=5"],
+    );
+    assertMatch(
+      stdout,
+      /^a 5 4 true\n(?:.*Requires (?:read|env) access.*\n){3}.*can't have the permission "net"/,
+      stderr,
+    );
+    assertEquals(code, 4);
+  });
+});

@@ -1,0 +1,104 @@
+// A detached job on hosts with private disks. Only the submitter's host ever has the program's files.
+import { assertEquals, assertMatch } from "@std/assert";
+import { HAS_NAMESPACES, Hosts } from "../support/hosts/hosts.ts";
+
+const TASKS = `import { currentTask } from "jsr:@dask/distributed/task";
+  import top from "top";
+  export function load(day: string): string[] {
+    console.log("loading", day, "in attempt", currentTask().attempt);
+    return top;
+  }`;
+
+const nightly = (go: string) =>
+  `import { Client, workerClient } from "jsr:@dask/distributed";
+  import * as bag from "jsr:@dask/distributed/bag";
+  import { existsSync } from "node:fs";
+  import top from "top";
+  import tree from "tree";
+  import { load } from "./tasks.ts";
+  await using client = await Client.connect(undefined, { config: "client.yaml" });
+  const loaded = client.submit(load, Deno.args[1]);
+  console.log(top.join(), tree.join(), (await loaded.result()).join());
+  console.log("waiting");
+  while (!existsSync("${go}")) await new Promise((done) => setTimeout(done, 20));
+  const nested = async (names: string[]) => (await workerClient()).submit((n: number) => 2 * n, names.length).result();
+  console.log(await client.submit(nested, loaded).result(), await bag.from(client, [1, 2, 3]).count());`;
+
+Deno.test(
+  "A detached job outlives its submitter's host and its scheduler",
+  { ignore: !HAS_NAMESPACES },
+  async () => {
+    await using hosts = await Hosts.start();
+    const [head, laptop, a] = [
+      await hosts.add("head", "public"),
+      await hosts.add("laptop", "public"),
+      await hosts.add("a", "mirror"), // which has later versions of the packages' dependencies
+    ];
+    await Promise.all(
+      [head, laptop, a].map((host) => host.run("deno install -g -A jsr:@dask/distributed/dask")),
+    );
+    await head.run(`dask certs certs --address ${head.address}`);
+    await head.run("dask certs certs --pair bob --role client");
+    const config = (name: string) => Deno.readTextFileSync(head.outside(`home/certs/${name}.yaml`));
+    const startScheduler = async () => {
+      const scheduler = head.start("dask scheduler --config certs/scheduler.yaml --journal journal.db");
+      await scheduler.line(/Scheduler at/);
+      return scheduler;
+    };
+    const first = await startScheduler();
+    a.write("home/worker.yaml", config("worker"));
+    // With `authorization`, only tasks that use `workerClient` need this. The job's program does not.
+    const pair = ["pem", "key"].map((end) => Deno.readTextFileSync(head.outside(`home/certs/client.${end}`)));
+    a.write("home/tasks.pem", pair.join(""));
+    const ofTasks = `DASK_DISTRIBUTED__COMM__TLS__CLIENT__CERT=${hosts.disk}/home/tasks.pem`;
+    await a.start(`env ${ofTasks} dask worker --config worker.yaml --nthreads 1`).line(/Registered to/);
+
+    laptop.write("project/client.yaml", config("client"));
+    laptop.write("project/deno.json", '{ "imports": { "top": "npm:top@^1", "tree": "jsr:@test/tree@^1" } }');
+    laptop.write("project/tasks.ts", TASKS);
+    laptop.write("project/nightly.ts", nightly(`${hosts.disk}/shared/go`));
+    const submit = (more: string) =>
+      laptop.run(
+        `dask job submit nightly.ts --config client.yaml --name nightly ${more} -- --day 2027-01-05`,
+        "project",
+      );
+    assertMatch(await submit("").then(() => "accepted", String), /lacks the working directory ".*project"/);
+    const id = (await submit(`--cwd ${hosts.disk}/home`)).stdout.trim();
+    await laptop.run("ip link set eth0 down");
+    Deno.removeSync(laptop.outside("project"), { recursive: true });
+
+    const follower = head.start("dask job logs nightly --follow --config certs/bob.yaml");
+    await follower.line(/waiting/, { stream: "stdout" });
+    first.kill("SIGKILL");
+    const second = await first.ended.then(startScheduler);
+    Deno.writeTextFileSync(`${hosts.disk}/shared/go`, "");
+    await follower.ended;
+    second.kill("SIGKILL");
+    await second.ended.then(startScheduler);
+
+    const read = async (command: string) =>
+      (await head.run(`dask job ${command} --config certs/bob.yaml`)).stdout;
+    const output = await read("logs nightly");
+    const top = "top 1.0.0,leaf 1.0.0,old 1.0.0,leaf 1.0.0";
+    const lines = output.trimEnd().split("\n");
+    assertEquals(lines.filter((line) => !line.startsWith("load-")), [
+      `${top} twig 1.0.0,leaf 1.0.0 ${top}`,
+      "waiting",
+      "8 3",
+    ]);
+    assertEquals(output.match(/^load-\S+: loading 2027-01-05 in attempt 1$/gm)?.length, 1);
+    const job = JSON.parse(await read("show nightly --json"));
+    assertEquals([job.id, job.state, job.exitCode, job.tasks.failed, job.tasks.pending], [
+      id,
+      "finished",
+      0,
+      0,
+      0,
+    ]);
+    const done = Object.fromEntries(
+      job.functions.map(({ name, done }: Record<string, unknown>) => [name, done]),
+    );
+    assertEquals([done["load"], done["nested"]], [1, 1]);
+    assertMatch(job.owner, /CN=client/);
+  },
+);
