@@ -320,6 +320,7 @@ export class ClientState {
         if (this.#acked !== Infinity) return;
         return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
       case "event":
+      case "job-cancelled":
       case "stream-closed":
       case "close-stream":
         return; // handled outside the state machine

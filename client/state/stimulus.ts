@@ -10,7 +10,7 @@ import type {
   GraphAnnotations,
   TaskRow,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import type { ClientReport, JobCancelled } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { KeyRefId, KeyState } from "./key_state.ts";
@@ -218,7 +218,7 @@ export interface Disconnect {
 
 /** A stimulus of the client's state machine. */
 export type ClientStimulus =
-  | Exclude<ClientReport, JobCancelled>
+  | ClientReport
   | Submit
   | Desire
   | Announce

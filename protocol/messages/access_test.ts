@@ -108,6 +108,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "get_task_prefix_states": "OSA",
     "list_jobs": "OSA",
     "get_job": "OSA",
+    "get_job_output": "SA",
     "cancel_job": "SA",
     "has_what": "OSA",
     "heartbeat_worker": "w",

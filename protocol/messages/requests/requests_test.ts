@@ -322,6 +322,16 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     kind(same({ jobs: [JOB], total: 1 }), [null, { jobs: [1] }]),
   ],
   get_job: [{ job: NAME }, kind(same({ ...JOB, functions: [] }), [null, JOB])],
+  get_job_output: [
+    {
+      job: NAME,
+      from: or(0, WHOLE),
+      key: or(null, TEXT),
+      last: or(null, WHOLE),
+      timeout: or(0, kind(same(1.5), [[1]])),
+    },
+    kind(same({ lines: [], next: 0 }), [null, { lines: [] }]),
+  ],
   cancel_job: [{ job: NAME }, kind(same(JOB), [null, { id: "1" }])],
   get_error_cause: [{ keys: KEYS }, UNREAD],
   get_runspec: [{ key: KEY }, UNREAD],

@@ -339,6 +339,7 @@ function ownMessages(): unknown[] {
     { op: "get_task_prefix_states" },
     { op: "list_jobs", offset: 0, limit: 10, state: "running" },
     { op: "get_job", job: "unnamed" },
+    { op: "get_job_output", job: "unnamed", from: 1, key: "inc-1", last: 2, timeout: 0 },
     { op: "cancel_job", job: "unnamed" },
     { op: "dashboard", target: "/dashboard/task.json?key=inc-1" },
     { op: "explain", keys: ["inc-1"] },
