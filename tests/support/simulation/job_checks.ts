@@ -66,14 +66,13 @@ export class JobAudit {
 
 function tooFew(tasks: TaskCounts, keys: ReadonlySet<Key>, program: Program): string | undefined {
   if (total(tasks) < keys.size) return `it has submitted ${keys.size}`;
-  const held = [...new Set(program.handles.map(({ state }) => state))]
+  const held = program.handles.map(({ state }) => state)
     .filter((state) => keys.has(state.key) && program.state.has(state) && !program.isDoubtful(state.key));
-  const [finished, erred] = ["finished", "error"].map((one) =>
-    held.filter(({ status }) => status === one).length
-  );
-  if (tasks.done < (finished ?? 0)) return `it holds ${finished} results`;
+  const count = (...statuses: string[]) =>
+    new Set(held.filter(({ status }) => statuses.includes(status)).map(({ key }) => key)).size;
+  const [finished, ended] = [count("finished"), count("finished", "error")];
+  if (tasks.done < finished) return `it holds ${finished} results`;
   // A task stays done if it can't be recomputed because of an input.
-  const ended = (finished ?? 0) + (erred ?? 0);
   return tasks.done + tasks.failed + tasks.skipped < ended ? `${ended} of its Futures have ended` : undefined;
 }
 
