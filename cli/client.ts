@@ -10,6 +10,7 @@ import { DUMP } from "./commands/dump.ts";
 import { EXPLAIN } from "./commands/explain.ts";
 import { JOB } from "./commands/job/job.ts";
 import { LOGS } from "./commands/logs.ts";
+import { PROFILE } from "./commands/profile.ts";
 import { STORY } from "./commands/story.ts";
 import { STATUS } from "./commands/status.ts";
 import { TOP } from "./commands/top.ts";
@@ -22,6 +23,7 @@ export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   explain: EXPLAIN,
   story: STORY,
   logs: LOGS,
+  profile: PROFILE,
   top: TOP,
   dashboard: DASHBOARD,
   dump: DUMP,

@@ -155,6 +155,8 @@ export function workerOperations(
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),
     call_stack: ({ keys }) => started().diagnostics.callStacks(keys),
     profile: (request) => started().diagnostics.profile(request),
+    sample_tasks: ({ seconds, key }, _comm, signal) =>
+      started().diagnostics.sampleTasks(seconds, key, signal),
     get_monitor_info: (request) => started().diagnostics.monitorInfo(request),
     versions: () => ownVersions(),
     benchmark_disk: ({ duration }, _comm, signal) =>

@@ -61,11 +61,15 @@ export interface CommandArguments {
   readonly flags?: Flags;
   /** Name of the positional argument before ADDRESS, such as `"KEY"`. */
   readonly operand?: string;
+  /**
+   * Whether the operand may be left out. A single argument is then the address if it has a scheme or a port.
+   */
+  readonly isOperandOptional?: boolean;
 }
 
 /** A {@linkcode CommandTarget} plus the subcommand's own arguments. */
 export interface ParsedCommand extends CommandTarget {
-  /** The positional argument before ADDRESS; `""` if the command has none. */
+  /** The positional argument before ADDRESS; `""` if there is none. */
   readonly operand: string;
   /** All parsed flags. */
   readonly flags: ParsedFlags;
@@ -81,11 +85,16 @@ export async function parseCommand(
   const known = { ...own.flags, ...FLAGS };
   const flags = parseFlags(args, known);
   if (flags.on["help"] === true) {
-    const positional = own.operand === undefined ? "ADDRESS" : `${own.operand} ADDRESS`;
+    const shown = own.isOperandOptional ? `[${own.operand}]` : own.operand;
+    const positional = shown === undefined ? "ADDRESS" : `${shown} ADDRESS`;
     printText(helpText(`${commandLine(name)} [OPTIONS] ${positional}`, about, known));
     return undefined;
   }
-  const [operand, ...rest] = own.operand === undefined ? ["", ...flags.positional] : flags.positional;
+  const isLeftOut = own.isOperandOptional && flags.positional.length <= 1 &&
+    flags.positional.every((argument) => /:\/\/|:\d+$/.test(argument));
+  const [operand, ...rest] = own.operand === undefined || isLeftOut
+    ? ["", ...flags.positional]
+    : flags.positional;
   if (operand === undefined) throw new UsageError(`${own.operand} is missing`);
   if (/^t(?:ls|cp):\/\//.test(operand)) {
     throw new UsageError(`"${operand}" is an address, but ${own.operand} must come before the address`);

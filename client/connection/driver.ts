@@ -4,11 +4,16 @@
  * back-off (`docs/architecture.md`, "Timers").
  */
 
+import { PLACE_LENGTH_MAX } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { locate } from "../functions/program/call_sites.ts";
 import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
-import { parseClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import {
+  type LocatePositions,
+  parseClientReport,
+} from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Key, RawMessage } from "../../protocol/messages/types/field_validators.ts";
 import { FlushTiming } from "./flush_timing.ts";
 import { TopicListeners } from "./topic_listeners.ts";
@@ -170,6 +175,7 @@ export class Driver {
       const report = parseClientReport(message);
       if (report?.op === "event") this.listeners.notify(report);
       else if (report?.op === "job-cancelled") cancellation = report.reason;
+      else if (report?.op === "locate-positions") reports.push(placesOf(report));
       else if (report !== undefined) reports.push(report);
     }
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
@@ -220,4 +226,11 @@ export class Driver {
       this.handle([TICK, FLUSH]);
     });
   }
+}
+
+function placesOf({ positions }: LocatePositions): ClientStimulus {
+  const places = positions.map((position) =>
+    [position, locate(position)?.slice(0, PLACE_LENGTH_MAX) ?? null] as const
+  );
+  return { op: "positions-located", places };
 }

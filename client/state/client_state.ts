@@ -319,6 +319,9 @@ export class ClientState {
       case "restart":
         if (this.#acked !== Infinity) return;
         return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
+      case "positions-located":
+        return this.#outbox.push(stimulus);
+      case "locate-positions":
       case "event":
       case "job-cancelled":
       case "stream-closed":

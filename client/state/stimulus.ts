@@ -3,6 +3,7 @@
  * session. All are plain data.
  */
 
+import type { PositionsLocated } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Labels } from "../../protocol/messages/types/run_spec.ts";
 import type {
   ClientDesiresKeys,
@@ -233,6 +234,7 @@ export type ClientStimulus =
   | EndRead
   | Need
   | SendMessage
+  | PositionsLocated
   | Flush
   | Unsendable
   | Tick

@@ -2,13 +2,12 @@
  * Reads the variables that a function has captured, synchronously, through V8's inspector.
  *
  * This relies on two things that are not documented: the form of the internal property `[[Scopes]]`, and
- * that Deno, which carries out a command inside `post`, delivers the reply through `process.nextTick`. So a
- * canary is read before the first function, and each reading is verified. If either fails, nothing is read.
+ * the synchronous replies of `InspectorSession`. So a canary is read before the first function, and each
+ * reading is verified. If either fails, nothing is read.
  */
 
-import type { Session } from "node:inspector";
-import process from "node:process";
 import { runtime } from "../js_runtime_compat.ts";
+import { InspectorSession } from "./inspector_session.ts";
 
 /** A scope around a function. */
 export interface Scope {
@@ -84,23 +83,12 @@ function read(fn: object): readonly Scope[] | undefined {
   return scopes.map(({ description, object }) => ({ isModule: description === "Module", variables: object }));
 }
 
-/** Calls `use` with a function that returns the reply to a command. No code of the user runs meanwhile. */
+/** Calls `use` with a function that returns the reply to a command. */
 function withSession(use: (post: (method: string, params: object) => Reply) => void): void {
-  const session: Session = new (process.getBuiltinModule("node:inspector").Session)();
-  const { nextTick } = process;
-  const ticks: (() => void)[] = [];
-  session.connect();
+  const session = new InspectorSession();
   try {
-    process.nextTick = (act: (...args: unknown[]) => void, ...args: unknown[]) =>
-      ticks.push(() => act(...args));
-    use((method, params) => {
-      let reply: Reply | undefined;
-      session.post(method, params, (_, given) => reply = given);
-      for (const tick of ticks.splice(0)) tick();
-      return reply ?? {};
-    });
+    use((method, params) => session.post(method, params) ?? {});
   } finally {
-    process.nextTick = nextTick;
-    session.disconnect();
+    session.close();
   }
 }

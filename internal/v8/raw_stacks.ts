@@ -7,6 +7,8 @@
 export interface RawFrame {
   /** URL of the module, including its query; a path for files that are not modules. */
   getScriptNameOrSourceURL(): string | null | undefined;
+  /** Like that, but on Deno after source maps. */
+  getFileName(): string | null | undefined;
   /** Line, from 1. */
   getLineNumber(): number | null;
   /** Column, from 1. */

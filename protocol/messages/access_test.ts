@@ -82,6 +82,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "run_function": "A",
     "subscribe_worker_status": "OSA",
     "benchmark_hardware": "A",
+    "profile_tasks": "SA",
     "broadcast": "A",
     "call_stack": "OSA",
     "dump_cluster_state_to_url": "A",
@@ -135,6 +136,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
 Deno.test("WORKER_OPERATIONS grants each operation to the intended peers", () => {
   assertEquals(lettersOf(WORKER_OPERATIONS), {
     "benchmark_disk": "As",
+    "sample_tasks": "SAs",
     "benchmark_memory": "As",
     "benchmark_network": "As",
     "call_stack": "OSAs",
@@ -203,6 +205,7 @@ Deno.test("CLIENT_STREAM lets observers listen only", () => {
     "client-desires-keys": "SA",
     "client-needs-keys": "SA",
     "reads-checked": "SA",
+    "positions-located": "SA",
     "client-releases-functions": "SA",
     "client-releases-keys": "SA",
     "exit-code": "OSA",

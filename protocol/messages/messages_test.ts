@@ -76,6 +76,12 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "client-releases-keys": { keys: NAMED_KEYS },
   "exit-code": { code: INTEGER },
   "client-needs-keys": { keys: NAMED_KEYS },
+  "positions-located": {
+    places: kind(same([["f:1:2", "file:///a.ts:3:4"], ["f:1:3", null]], []), [ABSENT, [1], [[
+      "f:1:2",
+      long(501),
+    ]]]),
+  },
   "reads-checked": { run_id: NUMBER, keys: NAMED_KEYS, read: BOOLEAN },
   "cancel-keys": {
     keys: NAMED_KEYS,
@@ -121,6 +127,7 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "lost-data": { key: KEY },
   "key-finished": { key: KEY },
   "uncommitted": { key: KEY, epoch: NUMBER },
+  "locate-positions": { positions: KEYS },
   "check-reads": { run_id: NUMBER, keys: KEYS },
   "task-retried": { key: KEY },
   "cancelled-keys": { keys: KEYS, reason: UNREAD, msg: UNREAD },

@@ -18,6 +18,7 @@ import { PerformanceMetrics } from "../extensions/diagnostics/performance_metric
 import { Progress } from "../extensions/diagnostics/progress.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
+import { SourcePositions } from "../extensions/functions/source_positions.ts";
 import { JobOutputs } from "../extensions/jobs/job_outputs.ts";
 import { DetachedJobs } from "../extensions/jobs/detached_jobs.ts";
 import { JobRequests } from "../extensions/jobs/job_requests.ts";
@@ -77,6 +78,7 @@ export function standardArguments(
 export function standardExtensions(options: StandardOptions, functions = new FunctionBodies()): Extension[] {
   return [
     functions,
+    new SourcePositions(),
     new ProgramNotices(),
     new JobRequests(),
     new JobOutputs(),

@@ -1,5 +1,6 @@
 /** Fan-out requests: client requests that the scheduler answers by querying workers or their nannies. */
 
+import { profileTasks } from "./profile_tasks.ts";
 import { recentLines } from "../../runtime/config/logging.ts";
 import { ownVersions } from "../../internal/versions.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -36,6 +37,7 @@ export class FanOutRequests {
     this.plugins = new WorkerPluginRegistry(broadcast, host.driver);
     const measurements = this.#measurements = new WorkerProfiling({ ...host, broadcast });
     this.handlers = {
+      profile_tasks: (request, _comm, signal) => profileTasks(host, request, signal),
       broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {
         const recipients = broadcast.recipients(msg.op, workers, hosts, nanny, runtimeOfPeer(comm));
         return broadcast.askAll(msg, recipients, onError, signal);

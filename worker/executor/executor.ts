@@ -7,6 +7,7 @@
  * `channel/` is what both sides use to communicate.
  */
 
+import type { SampledTasks } from "../../protocol/messages/monitoring/sampled_calls.ts";
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
@@ -219,6 +220,11 @@ export interface Executor extends AsyncDisposable {
   removeFunctions(hashes: readonly FunctionHash[]): void;
   /** Returns the sampled call tree of the tasks; undefined if profiling is off. */
   stacks?(asked: Profiled): Profile | undefined;
+  /**
+   * Samples the stacks of all threads for some seconds; or of the thread of the task `key`, until that ends.
+   * Absent in the test kit.
+   */
+  sample?(seconds: number, key: Key | null, signal: AbortSignal): Promise<SampledTasks>;
   /**
    * Tells idle threads that the memory governor collects garbage, so that they free the same results.
    *

@@ -1,5 +1,6 @@
 /** Answers diagnostic requests to a worker: call stacks, profiles, system samples and hardware benchmarks. */
 
+import type { SampledTasks } from "../../protocol/messages/monitoring/sampled_calls.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Profile, Profiled } from "../../protocol/messages/monitoring/profile.ts";
@@ -61,6 +62,12 @@ export class Diagnostics {
   /** Returns the run-time profile of task functions. */
   profile(asked: Profiled): Profile {
     return this.#parts.driver.profile(asked);
+  }
+
+  /** Samples the running tasks, or the task `key`. */
+  async sampleTasks(seconds: number, key: Key | null, signal: AbortSignal): Promise<SampledTasks> {
+    const sampled = await this.#parts.driver.executor.sample?.(seconds, key, signal);
+    return sampled ?? { calls: [], notes: ["Simulated workers can't be sampled"] };
   }
 
   /** Returns the system monitor's samples. */

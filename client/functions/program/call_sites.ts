@@ -12,6 +12,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../../internal/v8/raw_stacks.ts";
+import { type Position, positionOf, withPlaces } from "../../../protocol/messages/functions/task_frames.ts";
 import { shortName } from "../../../internal/short_names.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { localTexts } from "../modules/module_graph.ts";
@@ -36,12 +37,6 @@ const REFUSAL_FRAMES_MAX = 40;
  * Number of hash digits in a function's script name; see `worker/executor/guest/functions/load_function.ts`.
  */
 const DIGITS = 16;
-/**
- * Matches a frame such as `at eval (task:inc/0123456789abcdef, <anonymous>:3:11)`. V8 names the outermost
- * function "eval".
- */
-const FRAME =
-  /at (?:(async )?(?:(eval) \(|([^()]*) \()?)task:([^\s/()]*)\/([0-9a-f]{16})(?:, <anonymous>)?:(\d+):(\d+)\)?/;
 const MODULE = /^(?:file|https?):/;
 /**
  * URL prefixes of this package's code, whose frames are not call sites. The serializer of values is on the
@@ -207,18 +202,26 @@ function urlOf({ file }: Call): string {
 
 /** Rewrites a remote stack so that positions in submitted functions refer to the user's source files. */
 export function withSourceLines(stack: string): string {
-  return stack.split("\n").filter((frame) => !isInWrapper(frame)).map((frame) =>
-    frame.replace(FRAME, (_, isAsync = "", isOutermost, inner, name, hash, line, column) => {
-      const where = isOutermost !== undefined || inner === undefined ? decodeURIComponent(name) : inner;
-      return `at ${isAsync}${where} (${placeOf(sites.get(hash), Number(line), Number(column))})`;
-    })
-  ).join("\n");
+  const shown = stack.split("\n").filter((frame) => !isInWrapper(positionOf(frame))).join("\n");
+  return withPlaces(shown, (position) => placeOf(...partsOf(position)));
 }
 
-/** Whether a frame is in the wrapper code that this package put before the user's source. */
-function isInWrapper(frame: string): boolean {
-  const [, , , , , hash = "", line, column] = FRAME.exec(frame) ?? [];
-  return line === "1" && Number(column) <= PREFIX + (sites.get(hash)?.before ?? 0);
+/** Returns the place of a position, as in a stack; null if this program has not submitted its function. */
+export function locate(position: Position): string | null {
+  const [site, line, column] = partsOf(position);
+  return site === undefined ? null : placeOf(site, line, column);
+}
+
+function partsOf(position: Position): readonly [site: Site | undefined, line: number, column: number] {
+  const [digits = "", line, column] = position.split(":");
+  return [sites.get(digits), Number(line), Number(column)];
+}
+
+/** Whether a position is in the wrapper code that this package put before the user's source. */
+function isInWrapper(position: Position | undefined): boolean {
+  if (position === undefined) return false;
+  const [site, line, column] = partsOf(position);
+  return line === 1 && column <= PREFIX + (site?.before ?? 0);
 }
 
 function placeOf(site: Site | undefined, line: number, column: number): string {

@@ -1,8 +1,9 @@
 /**
  * Fan-out requests: the scheduler forwards them to workers or nannies, and responds with the collected
- * replies. All but `list_files` exist in Dask.
+ * replies. All but `list_files` and `profile_tasks` exist in Dask.
  */
 
+import { isSampledTasks, samplingRequest } from "../monitoring/sampled_calls.ts";
 import {
   type Address,
   checkName,
@@ -17,7 +18,15 @@ import {
 import { keyedFromWire } from "../types/keys.ts";
 import { parseListFiles } from "./list_files.ts";
 import { restartSeconds } from "./membership.ts";
-import { type Access, ADMINISTER, converted, nothing, OBSERVE, SUBMIT } from "../types/operation_table.ts";
+import {
+  type Access,
+  ADMINISTER,
+  converted,
+  expecting,
+  nothing,
+  OBSERVE,
+  SUBMIT,
+} from "../types/operation_table.ts";
 import { pluginBytes } from "./plugins.ts";
 import { profiled } from "../monitoring/profile.ts";
 import type { Runtime } from "../types/run_spec.ts";
@@ -145,6 +154,16 @@ export const FAN_OUT_REQUESTS = {
       merge_workers: message["merge_workers"] !== false,
     }), (value) => value),
     answer: "large",
+  },
+  // More access than `profile` needs, because sampling slows the tasks of all users.
+  profile_tasks: {
+    ...row(
+      "profile_tasks",
+      SUBMIT,
+      (message) => ({ ...samplingRequest(message), workers: checkNames(message, "workers") }),
+      expecting("sampled calls", isSampledTasks),
+    ),
+    mayWait: true,
   },
   benchmark_hardware: row("benchmark_hardware", ADMINISTER, () => ({}), (value) => value),
   get_cluster_state: row("get_cluster_state", ADMINISTER, (message) => ({

@@ -107,6 +107,16 @@ const PROFILED = {
   key: orElse(null, NAME),
 };
 const DURATION = kind([[0, 0], ["200 ms", 0.2], [99, 2], [ABSENT, 0.1]], [true, "soon"]);
+const SAMPLING = {
+  seconds: kind(same(0.5, 300), [ABSENT, 0, 301, NaN, "1"]),
+  key: kind([["a", "a"], [ABSENT, null], [null, null]], [1]),
+};
+const CALL = { parent: -1, name: "f", url: "", line: 1, column: 1, self: 5, lines: [[2, 5]] };
+const SAMPLED = kind(same({ calls: [CALL, { ...CALL, parent: 0 }], notes: ["n"] }), [
+  null,
+  { calls: [{ ...CALL, parent: 0 }], notes: [] },
+  { calls: [{ ...CALL, self: Infinity }], notes: [] },
+]);
 const UNSUPPORTED = kind([[ABSENT, ABSENT], [null, ABSENT]], ["x"]);
 
 /** Replies. */
@@ -502,6 +512,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     },
     UNREAD,
   ],
+  profile_tasks: [{ ...SAMPLING, workers: NAMES }, SAMPLED],
   benchmark_hardware: [{}, UNREAD],
   get_cluster_state: [{ exclude: EXCLUDE }, UNREAD],
   dump_cluster_state_to_url: [
@@ -578,6 +589,7 @@ const WORKER: Rows<typeof WORKER_OPERATIONS> = {
   ],
   call_stack: [{ keys: or(null, KEYS) }, UNREAD],
   profile: [PROFILED, UNREAD],
+  sample_tasks: [SAMPLING, SAMPLED],
   get_monitor_info: [{ start: or(0, NUMBER), recent: flag(false) }, UNREAD],
   versions: [{}, UNREAD],
   benchmark_disk: [{ duration: DURATION }, UNREAD],

@@ -3,6 +3,7 @@
  * `worker/operations.ts`.
  */
 
+import { isSampledTasks, samplingRequest } from "../monitoring/sampled_calls.ts";
 import { type ActorReplies, isActorReplies, parseActorExecute } from "./actors.ts";
 import {
   checkAddress,
@@ -201,6 +202,13 @@ export const WORKER_OPERATIONS = named({
     answer: "question",
     request: (message: RawMessage) => ({ op: "profile" as const, ...profiled(message) }),
     reply: (value: unknown): Profile => value as Profile,
+  },
+  "sample_tasks": {
+    access: { client: "submit", roles: ["scheduler"] },
+    answer: "small", // as "large", it would hold up the peer's other responses while it samples
+    request: (message: RawMessage) => ({ op: "sample_tasks" as const, ...samplingRequest(message) }),
+    reply: expecting("sampled calls", isSampledTasks),
+    mayWait: true,
   },
   "get_monitor_info": {
     access: { client: "observe", roles: ["scheduler"] },

@@ -4,6 +4,7 @@
  * task (see `docs/wire.md`).
  */
 
+import type { Position } from "../functions/task_frames.ts";
 import { sum } from "../../../internal/sum.ts";
 import {
   checkAboutKey,
@@ -255,6 +256,28 @@ export interface CloseStream {
   readonly op: "close-stream";
 }
 
+/** Maximum number of characters of a place in {@linkcode PositionsLocated}. */
+export const PLACE_LENGTH_MAX = 500;
+
+/** Client → scheduler, not in Dask: answers `locate-positions`. */
+export interface PositionsLocated {
+  /** Operation name. */
+  readonly op: "positions-located";
+  /**
+   * Each position with its place, such as `file:///main.ts:12:5`; null if the function is not the sender's.
+   */
+  readonly places: readonly (readonly [position: Position, place: string | null])[];
+}
+
+function parsePositionsLocated(message: RawMessage): PositionsLocated {
+  const isPlace = (place: unknown) => place === null || (isString(place) && place.length <= PLACE_LENGTH_MAX);
+  const isPair = (pair: unknown) => Array.isArray(pair) && isString(pair[0]) && isPlace(pair[1]);
+  if (!checkArray(message, "places").every(isPair)) {
+    refuse(message, "places", "an array of [position, place]");
+  }
+  return message as unknown as PositionsLocated;
+}
+
 function parseReleaseFunctions(message: RawMessage): ClientReleasesFunctions {
   const functions: readonly string[] = checkKeys(message, "functions");
   return { op: "client-releases-functions", functions: functions as readonly FunctionHash[] };
@@ -414,6 +437,7 @@ export const CLIENT_STREAM = named({
   },
   "client-needs-keys": { access: SUBMIT, parse: parseNeedsKeys, parts: keyParts },
   "reads-checked": { access: SUBMIT, parse: parseReadsChecked, parts: keyParts },
+  "positions-located": { access: SUBMIT, parse: parsePositionsLocated },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },
   // `report-key` requires submit access, because the scheduler's reply can contain a small result, or an

@@ -3,6 +3,7 @@
  * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  */
 
+import type { Position } from "../functions/task_frames.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
 import {
   type Address,
@@ -228,6 +229,24 @@ function parseCheckReads(message: RawMessage): CheckReads {
   return { op: "check-reads", run_id: checkNumber(message, "run_id"), keys: checkKeys(message, "keys") };
 }
 
+/** Maximum number of positions in one {@linkcode LocatePositions}. */
+export const POSITIONS_MAX = 2000;
+
+/**
+ * Scheduler → client, not in Dask: asks where positions in the client's functions are in the user's files.
+ */
+export interface LocatePositions {
+  /** Operation name. */
+  readonly op: "locate-positions";
+  /** The positions. The client answers with `positions-located`. */
+  readonly positions: readonly Position[];
+}
+
+function parseLocatePositions(message: RawMessage): LocatePositions {
+  const positions: readonly string[] = checkKeys(message, "positions");
+  return { op: "locate-positions", positions: positions as readonly Position[] };
+}
+
 function parseHeard(message: RawMessage): Heard {
   checkNumber(message, "number");
   return message as unknown as Heard;
@@ -285,6 +304,7 @@ export const CLIENT_REPORTS = named({
   "lost-data": { access: THE_SCHEDULER, parse: aboutKey<LostData> },
   "key-finished": { access: THE_SCHEDULER, parse: aboutKey<KeyFinished> },
   "check-reads": { access: THE_SCHEDULER, parse: parseCheckReads, parts: keyParts },
+  "locate-positions": { access: THE_SCHEDULER, parse: parseLocatePositions },
   "task-retried": { access: THE_SCHEDULER, parse: aboutKey<TaskRetried> },
   "cancelled-keys": { access: THE_SCHEDULER, parse: parseCancelledKeys, parts: keyParts },
   "adjust-heartbeat-interval": { access: THE_SCHEDULER, parse: parseAdjustHeartbeat },

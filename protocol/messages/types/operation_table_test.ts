@@ -141,6 +141,7 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "get_job_output",
       "list_files",
       "multi_lock_acquire",
+      "profile_tasks",
       "proxy",
       "publish_delete",
       "publish_put",
@@ -181,6 +182,7 @@ Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () 
       "plugin-add",
       "plugin-remove",
       "run",
+      "sample_tasks",
     ],
   });
 });

@@ -3,10 +3,10 @@
  * without a dashboard never takes one, and pays one comparison per task.
  */
 
+import { locatedError } from "../functions/source_positions.ts";
 import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
-import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
@@ -43,7 +43,7 @@ export class Dashboard implements Extension {
     task_page: (m, { key }) => taskPage(m, resolveKey(m, key)),
     task_error: (m, { key }) => {
       const failure = m.tasks.get(resolveKey(m, key))?.failure ?? null;
-      return failure === null ? null : decodeError(failure.exception);
+      return failure === null ? null : locatedError(m, failure);
     },
   };
 

@@ -1,5 +1,6 @@
 /** The scheduler's record of one client (`distributed/scheduler.py`, `ClientState`). */
 
+import type { Position } from "../../../protocol/messages/functions/task_frames.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Members } from "../../../internal/collections/compact_sets.ts";
@@ -62,6 +63,8 @@ export class ClientState {
   readonly warnedOfOptions: Set<FunctionHash | null> = new Set();
   /** Whether the client was warned that its `concurrency` is more than the cluster's slots. */
   isWarnedOfConcurrency = false;
+  /** Where positions in its functions are in the user's files; null while it has not answered. */
+  places: Map<Position, string | null> | undefined = undefined;
   /** Name of the client's job, should it submit tasks. */
   jobName = "unnamed";
   /** The client's certificate; null without TLS. */

@@ -4,6 +4,7 @@
  * constructor, and never register themselves.
  */
 
+import type { PositionsLocated } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";
 import type {
   ClientReleasesFunctions,
@@ -31,7 +32,11 @@ import type { Check } from "./feature_hooks.ts";
 export const EVENT_KEYS_MAX = 1000;
 
 /** Messages of clients that extensions handle. The machine handles all others. */
-export type ExtensionMessage = ClientReleasesFunctions | CoordinationMessage | FireAndForget;
+export type ExtensionMessage =
+  | ClientReleasesFunctions
+  | PositionsLocated
+  | CoordinationMessage
+  | FireAndForget;
 
 /** Handlers of {@linkcode ExtensionMessage}s, by operation. */
 export type ExtensionHandlers = {

@@ -1,5 +1,6 @@
 /** Requests that extensions answer: immediately, or later, when a condition is met or a timeout expires. */
 
+import type { Position } from "../../../protocol/messages/functions/task_frames.ts";
 import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -54,6 +55,13 @@ export interface RunsSince {
   readonly most?: number;
 }
 
+/** Asks the clients of running jobs for the place of each position. One that none of them knows gets null. */
+export interface AskPlaces {
+  /** Operation name. */
+  readonly op: "locate_positions";
+  readonly positions: readonly Position[];
+}
+
 /** Asks for the state of all semaphores, for monitoring. */
 export interface AskSemaphores {
   /** Operation name. */
@@ -80,6 +88,7 @@ export type DashboardRequest =
 /** A request that an extension answers. */
 export type ExtensionRequest =
   | DashboardRequest
+  | AskPlaces
   | AskProgress
   | JobRequest
   | DetachedJobRequest

@@ -45,6 +45,8 @@ export interface JobHooks {
    * @param reason Such as `cancelled by alice`.
    */
   markCancelled(job: Job, reason: string): void;
+  /** Replaces the error text of each listed failure of a job. */
+  rewriteErrors(job: Job, rewrite: (error: string) => string): void;
   /** Returns why a client may submit no more tasks; undefined if it may. */
   refusal(cs: ClientState): string | undefined;
   /** Sends `job-cancelled` to a client, if it is the TypeScript program of a cancelled job. */

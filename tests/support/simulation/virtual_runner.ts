@@ -238,6 +238,10 @@ export class VirtualRunner implements RunnerHandle {
     return run && this.#settings.clock.time() - run.start;
   }
 
+  /** A simulated runner has no sampler, like one that is stuck in native code. */
+  onSamplerReport = undefined;
+  commandSampler(): void {}
+
   isInProgress(task: Task): boolean {
     return this.#runs.has(task.slot) && !this.hasFinished(task);
   }

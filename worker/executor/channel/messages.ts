@@ -1,5 +1,6 @@
 /** The commands that an executor sends to a thread or process, and the reports that come back. */
 
+import type { SampledTasks } from "../../../protocol/messages/monitoring/sampled_calls.ts";
 import type { MessagePort } from "node:worker_threads";
 import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
@@ -61,14 +62,25 @@ export type ThreadCommand =
     readonly isTight: boolean;
   }
   | {
+    /** Wakes an idle thread, so that it takes the `SamplerCommand` in its `Slots`. */
+    readonly op: "sampler";
+  }
+  | {
     /** Shuts the thread down. */
     readonly op: "close";
   };
+
+/** The sampler has started; or it has ended, or could not start. */
+export type SamplerReport = { readonly op: "sampling" } | {
+  readonly op: "sampled";
+  readonly sampled: SampledTasks;
+};
 
 /** Executor thread → main thread. */
 export type ThreadReport<Large = ArrayBufferLike> =
   | PackedCalls<Large>
   | DroppedCalls
+  | SamplerReport
   | {
     /** The thread has started, and accepts commands. */
     readonly op: "ready";

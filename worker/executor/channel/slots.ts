@@ -38,8 +38,20 @@ export const StopRequest = {
  */
 export const HAS_SIGNAL = 8;
 
+/** Commands to a thread's `TaskSampler`. A later one replaces one that the thread has not taken yet. */
+export const SamplerCommand = {
+  none: 0,
+  /** Report the samples. */
+  stop: -1,
+  /** Plus the slot of the task whose end also ends the sampling, or plus {@linkcode NOBODY}. */
+  start: 1,
+} as const;
+
+/** Index in `Slots.stops` of the {@linkcode SamplerCommand}. */
+export const SAMPLER_COMMAND = 3;
+
 /** Index in `Slots.stops` of the stop request for slot 0. */
-export const FIRST_REQUEST = 3;
+export const FIRST_REQUEST = 4;
 
 /** Sentinel for the number of tasks to stop: the whole thread must stop. */
 export const ALL = -1;
@@ -47,8 +59,11 @@ export const ALL = -1;
 /** Sentinel for the running slot: no task is running, or several may be interleaved. */
 export const NOBODY = SLOTS;
 
-/** Sentinel for the running slot: running loops must throw. It is the only negative value of that field. */
+/** Sentinel for the running slot: running loops must throw. */
 export const STOP = -1;
+
+/** Sentinel for the running slot: running loops must let the sampler take its command, and go on. */
+export const YIELD = -2;
 
 /** A thread's shared task table, with one slot per task that the thread can hold. */
 export class Slots {
@@ -61,9 +76,10 @@ export class Slots {
   /**
    * The integers that are read by stop checks, the code inserted into tasks' loops to interrupt them:
    *
-   * - Index 0: the slot of the running task, {@linkcode NOBODY} or {@linkcode STOP}.
+   * - Index 0: the slot of the running task, {@linkcode NOBODY}, {@linkcode STOP} or {@linkcode YIELD}.
    * - Index 1: the number of tasks with a stop request, or {@linkcode ALL}.
    * - Index 2: nonzero if loops should give V8 a chance to check the heap.
+   * - {@linkcode SAMPLER_COMMAND}: the command that the sampler has not taken yet.
    * - From {@linkcode FIRST_REQUEST}: the {@linkcode StopRequest} of each slot.
    */
   readonly stops: Int32Array;
@@ -104,6 +120,9 @@ export class Slots {
    */
   setRunner(slot: number): void { // hot: per task
     Atomics.store(this.stops, 0, slot);
+    if (slot >= 0 && Atomics.load(this.stops, SAMPLER_COMMAND) !== SamplerCommand.none) {
+      Atomics.store(this.stops, 0, YIELD);
+    }
     const count = Atomics.load(this.stops, 1);
     if (count === 0) return;
     if (count === ALL || (slot >= 0 && slot < SLOTS && this.isDue(slot))) Atomics.store(this.stops, 0, STOP);
@@ -121,6 +140,23 @@ export class Slots {
   /** Sets whether loops should make a function call, which is where V8 checks whether the heap is full. */
   setHeapCheck(isWanted: boolean): void {
     Atomics.store(this.stops, 2, isWanted ? 1 : 0);
+  }
+
+  /**
+   * Leaves a {@linkcode SamplerCommand}, and makes the running loop look for it.
+   * `processes/control_thread.ts` has a copy of this logic.
+   */
+  commandSampler(command: number): void {
+    Atomics.store(this.stops, SAMPLER_COMMAND, command);
+    const runner = Atomics.load(this.stops, 0);
+    if (runner >= 0) Atomics.compareExchange(this.stops, 0, runner, YIELD);
+    this.setHeapCheck(true); // the checks in expressions read only this
+  }
+
+  /** Removes and returns the pending {@linkcode SamplerCommand}. */
+  takeSamplerCommand(): number { // hot: per task
+    const { none } = SamplerCommand;
+    return this.stops[SAMPLER_COMMAND] === none ? none : Atomics.exchange(this.stops, SAMPLER_COMMAND, none);
   }
 
   /** The {@linkcode StopRequest} for the task in a slot. */

@@ -151,7 +151,7 @@ const { handle, end } = startTaskLoop({
 channel.listen(handle);
 void slots.onClosing(end);
 if (settings.sampling !== undefined) {
-  const { sampleStacks } = await import("./stack_sampler.ts"); // most threads never need the inspector
+  const { sampleStacks } = await import("./profiling/stack_sampler.ts");
   sampleStacks(settings.sampling, (stacks) => post({ op: "stacks", stacks }));
 }
 post({ op: "ready", timeOrigin: performance.timeOrigin });

@@ -185,6 +185,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     if (command.op === "close") end();
     else if (command.op === "collect-garbage") host.governor.onRequest(command.isTight);
     else if (command.op === "interrupt") loop.tasks.interrupt(command.slot);
+    else if (command.op === "sampler") loop.tasks.yieldToSampler();
     else if (command.op === "proxy") connections.handle(command.message);
     else if (command.op === "calls") calls.handle(command);
     else loop.handle(command);

@@ -34,6 +34,7 @@ import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
 import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import { RunSpans } from "./task/run_spans.ts";
+import { TaskSampler } from "./profiling/task_sampler.ts";
 import { WaitMeter } from "./task/wait_meter.ts";
 import { SeriesLimits } from "./task/series_limits.ts";
 import { CHECKS, SHARED_CHECKS } from "./guards/cancellation_checks.ts";
@@ -114,6 +115,7 @@ export class TaskLoop<Large> {
   readonly #functions: FunctionCache;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #meter: WaitMeter;
+  readonly #sampler: TaskSampler;
   readonly #spans = RunSpans.open();
   /** Limits how many actor calls run back to back. Set only in threads that keep state, as for actors. */
   readonly #series: SeriesLimits | undefined;
@@ -155,7 +157,8 @@ export class TaskLoop<Large> {
     const { loopChecks, tasksPerThread } = parts.settings;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
     this.#functions = new FunctionCache(loopChecks ? texts : undefined);
-    this.tasks = new ActiveTasks(parts.slots, parts.settings, this);
+    this.#sampler = new TaskSampler(parts.slots, parts.settings, parts.post);
+    this.tasks = new ActiveTasks(parts.slots, parts.settings, this, this.#sampler);
     this.#meter = new WaitMeter(this.tasks.origin);
     callImportedBy(callLater);
     shareCapturedBy((values) => {
@@ -574,6 +577,7 @@ export class TaskLoop<Large> {
     this.tasks.current = undefined;
     this.#previous = run;
     this.#hasEnded = true;
+    this.#sampler.afterTask(run.slot);
     this.tasks.noteRunner();
     if (run.isAlone) this.flush(); // or a crash of the next task would convict this suspect
   }

@@ -9,7 +9,16 @@
 
 import { parentPort } from "node:worker_threads";
 import { moduleUrl } from "../../../runtime/modules/import_module.ts";
-import { FIRST_REQUEST, HAS_SIGNAL, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
+import {
+  FIRST_REQUEST,
+  HAS_SIGNAL,
+  SAMPLER_COMMAND,
+  type Slots,
+  SlotState,
+  STOP,
+  StopRequest,
+  YIELD,
+} from "../channel/slots.ts";
 import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./ipc_framing.ts";
 
 /** The relay's start-up message from the task thread. */
@@ -20,7 +29,7 @@ export interface RelayStart extends Pick<Slots, "states" | "stops"> {
 }
 
 /** The constants that the relay uses. */
-const PARTS = { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, STOP };
+const PARTS = { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, SAMPLER_COMMAND, STOP, YIELD };
 /** Milliseconds between polls of the process's memory and CPU usage. */
 const POLL_MS = 100;
 
@@ -62,9 +71,11 @@ function newThread(): Worker {
 
 /** The relay's main function. It is sent as source, so it may use only its arguments and globals. */
 function relay(
-  { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, STOP, Reader, write, pollMs }: Parts,
+  parts: Parts,
   tasks: Pick<MessagePort, "postMessage" | "onmessage">,
 ): void {
+  const { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, SAMPLER_COMMAND, STOP, YIELD } = parts;
+  const { Reader, write, pollMs } = parts;
   const { stdin, stdout, pid, memoryUsage } = Deno;
   // Sending SIGKILL to this process needs no permission, and no task can block it.
   const end = () => process.kill(pid, "SIGKILL");
@@ -123,6 +134,11 @@ function relay(
         Atomics.store(stops, 1, count);
         const isDue = slot >= 0 && (Atomics.or(stops, FIRST_REQUEST + slot, order) & HAS_SIGNAL) === 0;
         if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);
+      } else if (message.kind === IpcKind.sampler) { // same logic as `Slots.commandSampler`
+        Atomics.store(stops, SAMPLER_COMMAND, numbers[0] ?? 0);
+        const runner = Atomics.load(stops, 0);
+        if (runner >= 0) Atomics.compareExchange(stops, 0, runner, YIELD);
+        Atomics.store(stops, 2, 1);
       } else {
         for (const slot of numbers) { // from here on, these tasks can be withdrawn
           Atomics.store(stops, FIRST_REQUEST + slot, StopRequest.none);

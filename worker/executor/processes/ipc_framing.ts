@@ -28,6 +28,8 @@ export const IpcKind = {
   tooLarge: 2,
   /** From the relay: the process's bytes of memory, seconds of processor time, and tasks in progress. */
   usage: 4,
+  /** To the relay: a `SamplerCommand`. */
+  sampler: 5,
 } as const;
 
 /** A received IPC message. */

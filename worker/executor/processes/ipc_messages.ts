@@ -1,5 +1,6 @@
 /** Encodes the task loop's commands and reports as IPC messages, and validates those from task processes. */
 
+import { isSampledTasks } from "../../../protocol/messages/monitoring/sampled_calls.ts";
 import { sum } from "../../../internal/sum.ts";
 import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts";
 import {
@@ -123,6 +124,11 @@ export function encodeStop(slot: number, order: number, count: number): Uint8Arr
   return encodeIpcMessage(IpcKind.stop, {}, [new Float64Array([slot, order, count]).buffer]);
 }
 
+/** Encodes a `SamplerCommand`. */
+export function encodeSamplerCommand(command: number): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.sampler, {}, [new Float64Array([command]).buffer]);
+}
+
 /** Decodes a command from the relay, which has already removed the buffer of slots. */
 export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadCommand {
   const record = recordOf(given) as unknown as
@@ -201,6 +207,13 @@ function taskReport(
       if (only === undefined) return { op, text, level, slot };
       check((only === "log" || only === "job") && isInteger(dropped) && dropped >= 0 && dropped < 2 ** 32);
       return { op, text, level, slot, only, dropped };
+    }
+    case "sampling":
+      return { op };
+    case "sampled": {
+      const { sampled } = record;
+      check(isSampledTasks(sampled));
+      return { op, sampled };
     }
     case "stray":
       check(isString(text));

@@ -19,6 +19,7 @@ import {
   encodeCallReply,
   encodeCommand,
   encodeRun,
+  encodeSamplerCommand,
   encodeStop,
   encodeWithdraw,
   type Frame,
@@ -165,6 +166,11 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     if (isDue) return; // the process is killed instead
     this.#pipes.write(encodeStop(slot, StopRequest[stopReason], this.runner.stopCount));
     this.post({ op: "interrupt", slot });
+  }
+
+  commandSampler(command: number): void {
+    this.#pipes.write(encodeSamplerCommand(command));
+    this.post({ op: "sampler" });
   }
 
   countStops(): void {

@@ -5,7 +5,7 @@ import { timeOrigin } from "../../../internal/async/clock.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { CallServer } from "../channel/actor_calls.ts";
 import { OutcomeKind, type PackedBytes, type PackedOutcome } from "../channel/batch_format.ts";
-import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
+import type { SamplerReport, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { type TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import {
   NO_PROXY_ERROR,
@@ -31,6 +31,7 @@ export type ControlCommand = Exclude<ThreadCommand, { op: "run" | "calls" }>;
 /** The base class of the handles. `Large` is the form in which large frames are sent. */
 export abstract class GuestHandle<Large> {
   readonly tenancy: Tenancy;
+  onSamplerReport: ((report: SamplerReport) => void) | undefined = undefined;
   protected readonly runner: Runner;
   protected readonly send: RunnerHost["send"];
   protected abstract readonly packer: TaskPacker<Large>;
@@ -92,9 +93,10 @@ export abstract class GuestHandle<Large> {
 
   /** Handles the reports that mean the same from a thread and from a process. */
   protected onReport(
-    report: Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" }>,
+    report: Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" }> | SamplerReport,
   ): void {
     if (report.op === "proxy") return this.#onProxyMessage(report.message);
+    if (report.op === "sampling" || report.op === "sampled") return this.onSamplerReport?.(report);
     if (report.op === "stray") {
       const kind = this.#sandbox === undefined ? "thread" : "process";
       return logger.warning(`Uncaught error in ${kind} ${this.runner.number}, ${report.text}`);
@@ -122,6 +124,8 @@ export abstract class GuestHandle<Large> {
   /** Tells the supervisor that the runner has exited. */
   protected onExit({ reason, states, mayBeOlder }: Pick<Exit, "reason" | "states" | "mayBeOlder">): void {
     this.disconnect();
+    const notes = ["A thread or process ended, and its samples are lost"];
+    this.onSamplerReport?.({ op: "sampled", sampled: { calls: [], notes } });
     const { culprit, functionHash } = this;
     mayBeOlder ||= this.#hasAnnouncedExit && culprit === undefined;
     this.send({ op: "exited", reason, states, culprit, functionHash, mayBeOlder });

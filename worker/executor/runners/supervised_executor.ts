@@ -5,7 +5,9 @@ import { unreachable } from "../../../internal/assert.ts";
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
-import { SLOTS } from "../channel/slots.ts";
+import { mergeSampled, type SampledTasks } from "../../../protocol/messages/monitoring/sampled_calls.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { NOBODY, SLOTS } from "../channel/slots.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -20,13 +22,14 @@ import type { Instruction, Observation, RunnerEvent, SupervisorEvent } from "../
 import { type Runner, Task } from "../supervisor/records.ts";
 import { Supervisor, type SupervisorOptions } from "../supervisor/supervisor.ts";
 import { POLL_MS } from "../supervisor/watchdog.ts";
+import { type SamplerHandle, sampleRunner } from "./sample_runner.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
 const NONE: readonly Instruction[] = [];
 
 /** The I/O of one thread or process. `Instruction` describes the methods that have the name of one. */
-export interface RunnerHandle {
+export interface RunnerHandle extends SamplerHandle {
   /** The programs that have used the runner. */
   readonly tenancy: Tenancy;
   run(tasks: readonly Task[]): void;
@@ -187,6 +190,27 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
       this.#logged.delete(hash);
     }
     for (const handle of this.handles.values()) handle.forget(hashes);
+  }
+
+  async sample(seconds: number, key: Key | null, signal: AbortSignal): Promise<SampledTasks> {
+    signal.throwIfAborted();
+    const task = key === null ? undefined : this.supervisor.task(key);
+    const without = (note: string) => ({ calls: [], notes: [note] });
+    if (key !== null && !this.isInProgress(key)) return without(`Task "${keyText(key)}" is not running`);
+    const chosen = [...this.handles].filter(([runner]) =>
+      runner.isReady && runner === (task?.runner ?? runner)
+    );
+    if (chosen.some(([, handle]) => handle.onSamplerReport !== undefined)) {
+      return without("Another profile is being taken: try again when it is done");
+    }
+    const all = await Promise.all(chosen.map(([runner, handle]) => {
+      const describe = () => {
+        const busy = task ?? runner.tasks[Symbol.iterator]().find((one) => handle.isInProgress(one));
+        return busy === undefined ? "a thread" : `task "${keyText(busy.request.key)}"`;
+      };
+      return sampleRunner(handle, { slot: task?.slot ?? NOBODY, seconds, describe }, this.#clock, signal);
+    }));
+    return mergeSampled(all);
   }
 
   collectGarbage(isTight: boolean): void {

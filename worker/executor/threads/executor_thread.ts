@@ -146,6 +146,11 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
     this.post({ op: "interrupt", slot });
   }
 
+  commandSampler(command: number): void {
+    this.#slots.commandSampler(command);
+    this.post({ op: "sampler" });
+  }
+
   countStops(): void {
     this.#slots.setCount(this.#isClosing ? ALL : this.runner.stopCount);
   }

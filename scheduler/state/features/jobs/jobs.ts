@@ -18,7 +18,7 @@ import type { WorkerState } from "../../model/worker_state.ts";
 import { settle } from "../../transitions/transitions.ts";
 import { jobFact, restoredCounters, restoredJob } from "./job_facts.ts";
 import { JobRegistry } from "./job_registry.ts";
-import { addFailure, addRun, removeFailure } from "./notable_tasks.ts";
+import { addFailure, addRun, removeFailure, rewriteErrors } from "./notable_tasks.ts";
 import { counterAfter, counterIn, firstCounter, jobsOf, validateCounts } from "./task_counts.ts";
 
 const DISCONNECTED = "its program disconnected without closing its client";
@@ -294,6 +294,10 @@ export class Jobs implements JobHooks, Feature {
       job.hasChanged = false;
       return jobFact(job);
     });
+  }
+
+  rewriteErrors(job: Job, rewrite: (error: string) => string): void {
+    if (rewriteErrors(job, rewrite)) this.#storeFailures(job);
   }
 
   #storeFailures({ id, failures }: Job): void {

@@ -39,6 +39,13 @@ export function addFailure(
   return true;
 }
 
+/** Replaces the error text of each listed failure. Returns whether any has changed. */
+export function rewriteErrors(job: Job, rewrite: (error: string) => string): boolean {
+  const before = job.failures;
+  job.failures = before.map((one) => ({ ...one, error: shortened(rewrite(one.error ?? ""), ERROR_MAX) }));
+  return job.failures.some(({ error }, i) => error !== before[i]?.error);
+}
+
 /** Removes the failure of a task that runs again. Returns whether it was listed. */
 export function removeFailure(job: Job, key: Key): boolean {
   const kept = keptKey(key);

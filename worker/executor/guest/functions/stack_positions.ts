@@ -63,12 +63,14 @@ export function noteInsertions(
 
 /** Removes this package's frames and stop checks from a stack trace, and restores the original columns. */
 export function cleanStack(stack: string): string {
-  return withoutChecks(withoutOwnFrames(stack)).replace(POSITION, (place, url, anonymous, line, column) => {
-    const insertions = known.get(url)?.get(Number(line));
-    return insertions === undefined
-      ? place
-      : `${url}${anonymous}:${line}:${columnBefore(insertions, Number(column) - 1) + 1}`;
+  return withoutChecks(withoutOwnFrames(stack)).replace(POSITION, (_, url, anonymous, line, column) => {
+    return `${url}${anonymous}:${line}:${originalColumn(url, Number(line), Number(column))}`;
   });
+}
+
+/** Returns the column that a position in a function had before the insertions. All numbers are from 1. */
+export function originalColumn(url: string, line: number, column: number): number {
+  return columnBefore(known.get(url)?.get(line) ?? [], column - 1) + 1;
 }
 
 function columnBefore(insertions: readonly Insertion[], column: number): number {

@@ -7,6 +7,7 @@
  * times as long (`cancellation_checks_bench.ts`).
  */
 
+import { YIELD } from "../../channel/slots.ts";
 import { StopPoint, type StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
 
 /** The code to insert at each kind of {@linkcode StopPoint}. */
@@ -29,8 +30,17 @@ function textsWith(check: string, look = `${LOOK}()`): CheckSnippets {
   };
 }
 
+/**
+ * Returns a check that throws if the flag is set and `condition` holds, unless the flag only asks for the
+ * sampler's turn. That is a getter and not a call, because V8 compiles no code for a property access that has
+ * never run; see {@linkcode addSamplerGetter}.
+ */
+function throwingCheck(condition: string): string {
+  return `if(${FLAG}[0]<0&&(${FLAG}[0]>${YIELD}?${condition}:${FLAG}.sampler.turn))throw ${ERROR}();`;
+}
+
 /** Checks for threads that run one task at a time: any loop that sees the flag throws. */
-export const CHECKS: CheckSnippets = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
+export const CHECKS: CheckSnippets = textsWith(throwingCheck("1"));
 
 /** Checks for threads with concurrent tasks: a loop first finds out whether its own task must stop. */
 export const SHARED_CHECKS: CheckSnippets = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
@@ -39,7 +49,7 @@ const LOOK_IF_ALLOWED = `${MAY}()&&${LOOK}()`;
 
 /** Like {@linkcode CHECKS}, for modules; see {@linkcode noteModuleState}. */
 export const MODULE_CHECKS: CheckSnippets = textsWith(
-  `if(${FLAG}[0]<0&&(${STATE}[0]===0||${FLAG}[1]<0))throw ${ERROR}();`,
+  throwingCheck(`${STATE}[0]===0||${FLAG}[1]<0`),
   LOOK_IF_ALLOWED,
 );
 
@@ -65,20 +75,24 @@ export function noteModuleState(): void {
 /** The values behind the globals that stop checks use. */
 export interface StopChecks {
   /**
-   * The control words of `Slots.stops`. Index 0 is negative while the running loop must stop. Index 1 is
-   * nonzero while any task must stop, and negative if the whole thread must. Index 2 is set periodically to
-   * force a function call: V8 stops a thread with a full heap only at a call, and some loops make none.
+   * The control words of `Slots.stops`. Index 0 is negative while the running loop must stop or yield. Index
+   * 1 is nonzero while any task must stop, and negative if the whole thread must. Index 2 is set periodically
+   * to force a function call: V8 stops a thread with a full heap only at a call, and some loops make none.
    */
   readonly flag: Int32Array;
   /** Returns the error that stops the running task. */
   readonly error: () => Error;
   /** Throws the error from `error()` if the running task must stop. */
   readonly look: () => void;
+  /** Lets the sampler take its command, if there is one. Never throws. Default: nothing. */
+  readonly sample?: () => void;
 }
 
 /** Defines the globals that stop checks use in this thread. */
-export function announceChecks({ flag, error, look }: StopChecks): void {
+export function announceChecks({ flag, error, look, sample = () => {} }: StopChecks): void {
+  addSamplerGetter(flag, sample);
   const may = () => {
+    sample();
     flag[2] = 0; // this is the call that was asked for
     return moduleState[0] === 0 || (flag[1] as number) < 0;
   };
@@ -86,6 +100,24 @@ export function announceChecks({ flag, error, look }: StopChecks): void {
   for (const [name, value] of Object.entries(globals)) {
     Object.defineProperty(globalThis, name, { value, configurable: true });
   }
+}
+
+/**
+ * Defines `flag.sampler.turn`, which calls `sample` and is false. A loop that V8 compiles with that access is
+ * up to four times as slow. So each object is used once: it is a prototype, and V8 forgets an access to one
+ * whose shape has changed since.
+ */
+function addSamplerGetter(flag: Int32Array, sample: () => void): void {
+  const sampler = {
+    get turn(): boolean {
+      (sampler as { isUsed?: boolean }).isUsed = true;
+      addSamplerGetter(flag, sample);
+      sample();
+      return false;
+    },
+  };
+  Object.create(sampler);
+  (flag as { sampler?: object }).sampler = sampler;
 }
 
 /**

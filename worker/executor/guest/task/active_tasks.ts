@@ -7,10 +7,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout } from "node:timers";
 import { DistributedError } from "../../../../internal/errors.ts";
 import type { ClientTask } from "../../../../runtime/task_client_interface.ts";
-import { NOBODY, type Slots, STOP } from "../../channel/slots.ts";
+import { NOBODY, type Slots, STOP, YIELD } from "../../channel/slots.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 import { announceChecks, type StopChecks } from "../guards/cancellation_checks.ts";
+import type { TaskSampler } from "../profiling/task_sampler.ts";
 import { TaskInfo, type TaskRun } from "./task_run.ts";
 
 const { captureStackTrace } = Error;
@@ -44,15 +45,22 @@ export class ActiveTasks {
   readonly #slots: Slots;
   readonly #settings: TaskSettings;
   readonly #loop: Loop;
+  readonly #sampler: TaskSampler;
   readonly #checks: StopChecks;
 
   /** Defines the globals of the stop checks. */
-  constructor(slots: Slots, settings: TaskSettings, loop: Loop) {
+  constructor(slots: Slots, settings: TaskSettings, loop: Loop, sampler: TaskSampler) {
+    this.#sampler = sampler;
     this.#slots = slots;
     this.#settings = settings;
     this.#loop = loop;
     const flag = slots.stops;
-    this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#checkStop() };
+    this.#checks = {
+      flag,
+      error: () => this.#stopError(this.#checks.error),
+      look: () => this.#checkStop(),
+      sample: () => this.yieldToSampler(),
+    };
     announceChecks(this.#checks);
   }
 
@@ -112,6 +120,12 @@ export class ActiveTasks {
     this.#slots.setRunner(run?.isStoppable === true ? run.slot : NOBODY);
   }
 
+  /** Lets the sampler take its command, and the running loop go on. */
+  yieldToSampler(): void {
+    this.#sampler.obey();
+    if (this.#slots.stops[0] === YIELD) this.noteRunner();
+  }
+
   /** Records that the calling task opens a client, and returns what that client needs to know. */
   noteClient(): ClientTask {
     const run = this.caller();
@@ -162,6 +176,7 @@ export class ActiveTasks {
   /** The slow path of a stop check: throws if the calling task, or the whole thread, must stop. */
   #checkStop(): void {
     this.#slots.setHeapCheck(false);
+    this.yieldToSampler();
     const run = this.current ?? this.origin();
     const shouldStop = run !== undefined &&
       (run.isStoppable ? this.#slots.isDue(run.slot) : run === this.#justStopped);

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
-import { Harness } from "../../../tests/support/worker/executor_harness.ts";
+import type { Profile } from "../../../../protocol/messages/monitoring/profile.ts";
+import { Harness } from "../../../../tests/support/worker/executor_harness.ts";
 import { stacksIn } from "./stack_sampler.ts";
 
 const call = (id: number, functionName: string, url: string, hitCount: number, ...children: number[]) => {
@@ -15,7 +15,7 @@ function shown({ count, children }: Profile): unknown {
 }
 
 Deno.test("stacksIn keeps the frames of tasks, and drops this package's frames around them", () => {
-  const own = new URL("./task_loop.ts", import.meta.url).href;
+  const own = new URL("../task_loop.ts", import.meta.url).href;
   const stacks = stacksIn([
     call(1, "(root)", "", 5, 2, 6),
     call(2, "#run", own, 7, 3),
