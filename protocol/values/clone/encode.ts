@@ -520,6 +520,11 @@ class CloneWriter {
     if (advice !== undefined) return this.#refusedAt(advice, id);
     const name = classNameOf(object);
     if (name === "Object") return this.#refusedAt("it would lose its prototype", id);
+    const native = nativeAdvice(object);
+    if (native !== undefined) {
+      const reason = `an instance of "${name}" has internal state that can't be copied`;
+      return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id], native);
+    }
     return this.#refused(
       `an instance of "${name}" would lose its class${copyAdvice(object)}`,
       this.#parents[id] ?? -1,
@@ -557,6 +562,17 @@ class CloneWriter {
       path,
     );
   }
+}
+
+/** Returns advice for an instance of a built-in class, which `registerClass` refuses; else undefined. */
+function nativeAdvice(instance: object): string | undefined {
+  const Class: unknown = Object.getPrototypeOf(instance)?.constructor;
+  if (typeof Class !== "function" || !Function.prototype.toString.call(Class).endsWith("[native code] }")) {
+    return undefined;
+  }
+  return /^WebAssembly\.(?:Module|Instance)$/.test(tagOf(instance))
+    ? "send the module's bytes, and call WebAssembly.compile or WebAssembly.instantiate in the task"
+    : "send plain data, and create the instance from it where it is used";
 }
 
 /** Whether an instance has own properties that can't be sent, as those of decimal.js have `constructor`. */
