@@ -253,3 +253,19 @@ Deno.test("The scheduler does not warn about requests that arrive after their cl
   await cluster.advance("1s");
   assertEquals(log.lines.filter((line) => line.includes("has left")), []);
 });
+
+Deno.test("Later readers of a dataset or variable get the reason of a forced cancellation", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const job = client.submit(() => 1);
+  await client.dataset("nightly").publish([job, client.submit((x: number) => x, job)]);
+  await client.variable<typeof job>("latest").set(job);
+  await job.cancel({ force: true, reason: "a wrong date" });
+
+  const reader = await cluster.connect();
+  const [first, second] = await reader.dataset<(typeof job)[]>("nightly").get();
+  await assertRejects(async () => await first?.result(), Error, "was cancelled: a wrong date");
+  await assertRejects(async () => await second?.result(), Error, `"${job.key}" was cancelled: a wrong date`);
+  const latest = await reader.variable<typeof job>("latest").get();
+  await assertRejects(() => latest.result(), Error, "was cancelled: a wrong date");
+});

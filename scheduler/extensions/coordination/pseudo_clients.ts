@@ -13,6 +13,9 @@ import { State } from "../../state/model/task_state.ts";
 /** The kinds of objects that can keep tasks alive. */
 export type HolderKind = "published" | "queue" | "variable";
 
+/** Why a shared task is unknown, if no better reason is known, as after a restart. */
+const GONE = "the shared task was cancelled, or its value was lost";
+
 /** Keeps tasks alive on behalf of a variable, queue or dataset. Unknown keys are ignored. */
 export function hold(m: SchedulerMachine, kind: HolderKind, name: Key, keys: readonly Key[]): void {
   holdAs(m, idOf(kind, name), keys);
@@ -28,7 +31,7 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      m.promised.want(key, cs);
+      if (!m.promised.want(key, cs) && !cs.refusedKeys.has(key)) cs.refusedKeys.set(key, GONE);
       continue;
     }
     wantTask(m, cs, ts);

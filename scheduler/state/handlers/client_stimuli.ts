@@ -86,16 +86,27 @@ export function removeClient(m: SchedulerMachine, id: ClientId, closedGracefully
  * cancelled; with Dask, the client would wait forever.
  */
 export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
+  let holders: ClientState[] | undefined;
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      if (!m.promised.want(key, cs)) m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
+      if (m.promised.want(key, cs)) continue;
+      m.outbox.cancelKey(cs, key, whyUnknown(key, holders ??= holdersOfCancelled(m)));
       continue;
     }
     wantTask(m, cs, ts);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
     reportTask(m, ts, cs);
   }
+}
+
+/** Returns the datasets, variables and queues that still list a task which was cancelled. */
+function holdersOfCancelled(m: SchedulerMachine): ClientState[] {
+  return m.clients.values().filter(({ isInternal, refusedKeys }) => isInternal && refusedKeys.size > 0).toArray();
+}
+
+function whyUnknown(key: Key, holders: readonly ClientState[]): string {
+  return holders.find(({ refusedKeys }) => refusedKeys.has(key))?.refusedKeys.get(key) ?? UNKNOWN_KEY;
 }
 
 /** Gives the clients that want promised keys their tasks, or cancels the keys for which there is no task. */
@@ -147,7 +158,7 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState, isUnre
 export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void {
   const ts = m.tasks.get(key);
   if (ts !== undefined) reportTask(m, ts, cs);
-  else if (!m.promised.has(key)) m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
+  else if (!m.promised.has(key)) m.outbox.cancelKey(cs, key, whyUnknown(key, holdersOfCancelled(m)));
 }
 
 /**
@@ -208,24 +219,38 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
     }
   }
   for (const [wanter, byInput] of cancelled) {
-    for (const keys of byInput.values()) releaseKeys(m, wanter, keys);
+    for (const [input, keys] of byInput) {
+      releaseKeys(m, wanter, keys);
+      if (!wanter.isInternal) continue;
+      // Later readers of the dataset, variable or queue get the reason too.
+      const { reason, msg } = whyCancelled(message, input);
+      const text = [reason, msg].filter(Boolean).join(": ") || "another client cancelled it";
+      for (const key of keys) wanter.refusedKeys.set(key, text);
+    }
   }
   return () => {
-    const { reason, msg, number = cs.lastHandled } = message;
+    const { number = cs.lastHandled } = message;
     for (const [wanter, byInput] of cancelled) {
       const own = wanter === cs && message.number !== undefined && { own: true }; // Python sends no number
       for (const [input, keys] of byInput) {
-        const why = input === undefined ? { reason, msg } : {
-          reason: `its input "${keyText(input.key)}" was cancelled`,
-          msg: [reason, msg].filter(Boolean).join(": ") || null,
-        };
-        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...why, ...own });
+        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...whyCancelled(message, input), ...own });
       }
     }
     // Acknowledge last, so that the client has received all cancellations by then.
     cs.lastHandled = cs.lastComplete = number;
     m.outbox.confirm(cs);
     m.journal?.hurry(cs);
+  };
+}
+
+/** Returns the reason for a task that a cancellation names or, with `input`, for a dependent of that. */
+function whyCancelled(
+  { reason, msg }: CancelKeys,
+  input: TaskState | undefined,
+): Pick<CancelKeys, "reason" | "msg"> {
+  return input === undefined ? { reason, msg } : {
+    reason: `its input "${keyText(input.key)}" was cancelled`,
+    msg: [reason, msg].filter(Boolean).join(": ") || null,
   };
 }
 

@@ -56,7 +56,8 @@ export class ClientState {
   heapIndex = -1;
   /**
    * Why keys of this client were refused, until it releases them. It may have sent dependents meanwhile,
-   * which must not take the result of the other task with that key.
+   * which must not take the result of the other task with that key. For an internal client: why keys that it
+   * held were cancelled.
    */
   readonly refusedKeys: Map<Key, string> = new Map();
   /** Functions for which the client was warned that its options are ignored; null stands for Python tasks. */
