@@ -1,5 +1,6 @@
 /** One run of a Bag: submits its tasks with the right options, waits for them, and reports skipped rows. */
 
+import { TaskError } from "../client/futures/errors.ts";
 import { type Future, markAwaited } from "../client/futures/future.ts";
 import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
@@ -35,6 +36,11 @@ export interface JobOptions {
   progress?: boolean | ((report: ProgressReport) => void);
   /** Called at the end if bad rows were skipped. Default: a warning is logged. */
   onSkipped?: (skipped: SkippedRows) => void;
+  /**
+   * Called with the key of the task that fails the job, and awaited before the job's tasks are released. So
+   * it can call `client.replay(key)`. If it throws, the job rejects with that error.
+   */
+  onFailure?: (key: string) => unknown;
 }
 
 /** Validators for {@linkcode JobOptions}. */
@@ -45,6 +51,7 @@ export const JOB_OPTIONS: Validators<JobOptions> = {
     accepts: (value) => typeof value === "boolean" || typeof value === "function",
   },
   onSkipped: FUNCTION,
+  onFailure: FUNCTION,
 };
 
 /** Options that ration the user's code. Thousands of tasks that only move bytes must not wait for them. */
@@ -128,7 +135,7 @@ export class Job implements Disposable {
       { failFast: true },
       this.#options.signal,
     );
-    const values = await this.#submitter.gather(futures, options) as T[];
+    const values = await this.#reportingFailure(this.#submitter.gather(futures, options)) as T[];
     this.disown(futures);
     for (const future of futures) future.release();
     return values;
@@ -144,10 +151,19 @@ export class Job implements Disposable {
   /** Like `run`, for submitted tasks whose results stay unread, and so may change if they are lost. */
   async finish(futures: readonly Future<unknown>[]): Promise<void> {
     await this.#showProgress(futures);
-    await Promise.all(futures.map(async (future) => {
+    await this.#reportingFailure(Promise.all(futures.map(async (future) => {
       const error = await future.exception(withSignal({}, this.#options.signal));
       if (error !== undefined) throw error;
-    }));
+    })));
+  }
+
+  async #reportingFailure<T>(outcome: Promise<T>): Promise<T> {
+    try {
+      return await outcome;
+    } catch (error) {
+      if (error instanceof TaskError) await this.#options.onFailure?.(error.remoteTask.key);
+      throw error;
+    }
   }
 
   async #showProgress(futures: readonly Future<unknown>[]): Promise<void> {

@@ -900,6 +900,53 @@ export class Client implements AsyncDisposable {
     return this.#queries.explain(about, options);
   }
 
+  /**
+   * Calls the function of a task in this process, with the arguments that it had on the worker, so that a
+   * debugger stops in it. If the task has inherited an error, calls the task that raised it. Returns or
+   * throws what the call does; the task and its Future stay as they are.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * const future = client.submit((text: string) => JSON.parse(text), "{");
+   * const error = await client.replay(future).catch((reason: unknown) => reason);
+   * console.log(error instanceof SyntaxError); // true
+   * ```
+   *
+   * The task must still be held by a Future, of any program, and have been submitted with this client's
+   * certificate. Pure inputs are recomputed if necessary, but no others; see `docs/debugging.md`.
+   *
+   * @param about A Future, whose end is awaited, or the key of a task that has ended.
+   * @param options `timeout` limits only the wait for the task and its inputs. The function gets `signal` as
+   * `currentTask().signal`.
+   * @throws {DistributedError} With code `"INPUTS_GONE"`, if an input is neither kept nor pure. With code
+   * `"NO_REPLAY"`, if the task is unknown, has another certificate's code, had `permissions`, involves an
+   * actor, or is Python's. With code `"PYTHON_SCHEDULER"`, on Dask's own scheduler.
+   */
+  async replay(about: Future<unknown> | string, options?: WaitOptions): Promise<unknown> {
+    return await (await import("./replay.ts")).replay(this.#session, about, options);
+  }
+
+  /**
+   * Returns the arguments of the call that {@linkcode Client.replay} would make, with values in place of
+   * Futures. It runs no code from the cluster, so it also works for a task that had `permissions`.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * const parsed = client.map((text: string) => JSON.parse(text), ["1", "{"]);
+   * const count = client.submit((values: unknown[]) => values.length, parsed);
+   * console.log(await client.inputsOf(count)); // [ "{" ]
+   * ```
+   *
+   * @throws {DistributedError} As {@linkcode Client.replay} does.
+   */
+  async inputsOf(about: Future<unknown> | string, options?: WaitOptions): Promise<unknown[]> {
+    return await (await import("./replay.ts")).inputsOf(this.#session, about, options);
+  }
+
   // Coordination with other clients.
 
   /**

@@ -74,7 +74,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   if (place === undefined) {
     throw new DistributedError(
       "NO_TASK",
-      "workerClient only works inside a task: elsewhere, call Client.connect",
+      "workerClient only works inside a task on a worker, not in a replay: elsewhere, call Client.connect",
     );
   }
   if (place.client !== undefined) return await place.client(wait, secedes) as Client;

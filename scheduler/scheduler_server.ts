@@ -78,6 +78,7 @@ import { JournalWriter } from "./journal/journal_writer.ts";
 import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
 import type { SchedulerView } from "./state/views/scheduler_view.ts";
+import { DebuggingRequests } from "./handlers/debugging_requests.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -119,6 +120,7 @@ export class SchedulerServer {
   /** Aborted when the scheduler starts to close. */
   readonly #stopping = new AbortController();
   readonly #gatherer: Gatherer;
+  readonly #debugging: DebuggingRequests;
   readonly #scatterRelay: ScatterRelay;
   readonly #graphs: GraphQueue;
   readonly #observers: MonitoringRequests;
@@ -250,10 +252,12 @@ export class SchedulerServer {
     });
     const jobAccess = this.#jobAccess = new JobAccess(commOptions.context, facts, () => this.#server.comms());
     commOptions.context?.onChange(() => this.#cancelUntrustedJobs());
+    this.#debugging = new DebuggingRequests({ driver, gatherer: this.#gatherer, pool, clock });
     const operations = schedulerOperations({
       platform,
       jobAccess,
       ...shared,
+      debugging: this.#debugging,
       pool,
       clock,
       streams,

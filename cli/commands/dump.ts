@@ -144,6 +144,13 @@ export function keyIn({ state }: ClusterDump, typed: string): Key {
   return onlyMatch(similarKeys(Object.keys(tasksIn(state)) as Key[], typed), typed);
 }
 
+/** Returns the error of a failed task in the dump, and the key of the task that raised it. */
+export function failureIn({ state }: ClusterDump, key: Key): { key: string; error: string } | undefined {
+  const task = tasksIn(state)[keyText(key)];
+  const error = task?.["traceback_text"] || task?.["exception_text"];
+  return typeof error === "string" ? { key: String(task?.["exception_blame"]), error } : undefined;
+}
+
 /**
  * Returns a task's state in the dump, and the workers that hold its result.
  *

@@ -30,6 +30,10 @@ export interface RemoteTask {
   readonly worker?: Address;
   /** Number of the attempt that raised the error, from 1; absent if unknown. */
   readonly attempt?: number;
+  /**
+   * Position of the task that raised the error in its `map` or `mapStream`, from 0; absent for other tasks.
+   */
+  readonly index?: number;
 }
 
 /**
@@ -68,6 +72,8 @@ export class TaskError extends DistributedError {
   declare readonly worker?: unknown;
   /** Same as `remoteTask.attempt`, unless the error has an `attempt` of its own. */
   declare readonly attempt?: unknown;
+  /** Same as `remoteTask.index`, unless the error has an `index` of its own. */
+  declare readonly index?: unknown;
   /** Only the own properties of the error that the task threw, without those that the client adds. */
   declare readonly remoteFields: Readonly<Record<string, unknown>>;
 

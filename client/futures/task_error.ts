@@ -9,9 +9,15 @@ import { clusterErrorClass } from "./cluster_errors.ts";
 import { CLIENT_ERRORS, type ErrorClass } from "./error_class_registry.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
-/** Rebuilds the error of the task `key`. `blame` names the dependency that raised it, if known. */
-export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
+/**
+ * Rebuilds the error of the task `key`. `blame` names the dependency that raised it, if known.
+ *
+ * @param mapIndex The index that this client gave the task `key`, or -1. The scheduler has none for a task
+ * that several calls share.
+ */
+export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame, mapIndex = -1): Error {
   const culprit = blame?.path[0] ?? key;
+  const index = culprit === key && mapIndex >= 0 ? mapIndex : blame?.index;
   const options = CLIENT_ERRORS.causeOf(info);
   const nearest = CLIENT_ERRORS.classOf(info);
   // Ignore `TaskError` and `DistributedError`: every task error is an instance of both anyway.
@@ -27,6 +33,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     path: (blame?.path ?? [key]).map(keyText) as Key[],
     ...typeof blame?.worker === "string" && { worker: blame.worker },
     ...blame?.attempt !== undefined && { attempt: blame.attempt },
+    ...index !== undefined && { index },
   };
   const own = ownFields(info);
   /**
@@ -47,8 +54,11 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     path: field("path"),
     worker: field("worker"),
     attempt: field("attempt"),
+    index: field("index"),
   });
-  named.stack += `\n    at task "${keyText(culprit)}"`;
+  named.stack += `\n    at task "${keyText(culprit)}"${
+    index === undefined ? "" : `, index ${index} of its map`
+  }`;
   return Object.defineProperties(named, {
     remoteFields: { value: own, enumerable: false },
     remoteTask: { value: task, enumerable: false },
@@ -59,8 +69,8 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
 function ownFields({ fields = {} }: RemoteErrorInfo): Readonly<Record<string, unknown>> {
   const { remoteTask: task, remoteFields: first, remoteName: _, ...rest } = fields;
   if (!isRecord(task) || !isRecord(first)) return fields;
-  const { key, path, worker, attempt } = task;
-  const added = new Map(Object.entries({ code: "TASK_ERROR", key, path, worker, attempt }));
+  const { key, path, worker, attempt, index } = task;
+  const added = new Map(Object.entries({ code: "TASK_ERROR", key, path, worker, attempt, index }));
   const isAdded = (name: string, value: unknown): boolean =>
     added.has(name) && first[name] === undefined && isSame(value, added.get(name));
   return Object.fromEntries(Object.entries(rest).filter(([name, value]) => !isAdded(name, value)));

@@ -48,7 +48,11 @@ export class UnobservedFailureLog {
   }
 
   /** Logs a failed task, or counts it. */
-  add({ key, exception, blame }: Pick<KeyState, "key" | "exception" | "blame">): void {
+  add(
+    { key, exception, blame, mapIndex }: Pick<KeyState, "key" | "exception" | "blame"> & {
+      readonly mapIndex?: number;
+    },
+  ): void {
     const now = this.#clock.now();
     if (now >= this.#periodEnd) {
       this.flush();
@@ -67,7 +71,7 @@ export class UnobservedFailureLog {
     this.#kinds.set(id, kind);
     const count = ++kind.count;
     if (count <= LOGGED_MAX) {
-      const { stack } = taskError(key, info, blame);
+      const { stack } = taskError(key, info, blame, mapIndex);
       logger.error(`Task "${keyText(key)}" failed, and the program never checked its Future: ${stack}`);
     } else if (count === LOGGED_MAX + 1) {
       logger.error(

@@ -238,7 +238,7 @@ export class SessionTasks implements TaskRegistry {
   errorOf(state: KeyState): Error {
     if (state.status === "error") {
       markObserved(state);
-      return taskError(state.key, decodeError(state.exception), state.blame);
+      return taskError(state.key, decodeError(state.exception), state.blame, state.mapIndex);
     }
     if (isKeyInUse(state.reason)) {
       return new DistributedError("KEY_IN_USE", `Task "${state.key}" was refused: ${state.reason}`);

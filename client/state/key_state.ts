@@ -70,6 +70,8 @@ export interface KeyState extends KeyRefId {
    * likewise; later references to the key inherit it.
    */
   definition: string | undefined;
+  /** Position of the task in the `map` that submitted it, from 0; -1 for none. Set likewise. */
+  mapIndex: number;
 }
 
 /** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
@@ -89,6 +91,7 @@ export class KeyRef implements KeyState {
   siblings: Siblings | undefined = undefined;
   contentKey: Key | undefined = undefined;
   isPureUnstated = false;
+  mapIndex = -1;
   definition: string | undefined;
 
   constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {

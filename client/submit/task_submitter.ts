@@ -271,7 +271,7 @@ export class TaskSubmitter {
     let index = 0;
     return (args) => { // hot: per task
       try {
-        const prepared = this.#prepare(body, this.#linked(argumentsFor(body, args)), true);
+        const prepared = this.#prepare(body, this.#linked(argumentsFor(body, args)), true, undefined, index);
         backpressure?.note(prepared.nbytes);
         index++;
         return prepared;
@@ -298,6 +298,7 @@ export class TaskSubmitter {
     linked: LinkedArguments,
     isMapped: boolean,
     impureToken?: string,
+    index?: number,
   ): PreparedTask {
     const { args, references, inputs } = linked;
     const { payload } = args;
@@ -321,10 +322,15 @@ export class TaskSubmitter {
       const unstated = inputs.find(isPureUnstated);
       if (unstated !== undefined) throw pureNotStated(`"${fn.name}"`, unstated.key);
       if (contentKey === undefined) warnNotCached(fn);
-      else return this.#prepareCached(fn, linked, isMapped, cachedTask(this.#cache, fn, contentKey));
+      else return this.#prepareCached(fn, linked, isMapped, cachedTask(this.#cache, fn, contentKey), index);
     }
     checkTaskSize(key, fn.body.byteLength, payload, references, this.#host.scheduler.limits);
-    const row: TaskRow = [key, argumentsToSend(payload, this.#host.sharesMemory, args.mayAlias), references];
+    const row = rowOf(
+      key,
+      argumentsToSend(payload, this.#host.sharesMemory, args.mayAlias),
+      references,
+      index,
+    );
     const definition = named === undefined ? undefined : taskToken(fn.hash, payload, references);
     return { row, nbytes, inputs, contentKey, definition };
   }
@@ -340,6 +346,7 @@ export class TaskSubmitter {
     { args, references, inputs }: LinkedArguments,
     isMapped: boolean,
     cached: CachedTask,
+    index?: number,
   ): PreparedTask {
     const { wrapper, contentKey, scope } = cached;
     const places = cached.isInGraph ? references.map(([, ...path]) => path) : [];
@@ -351,7 +358,12 @@ export class TaskSubmitter {
     const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, identity));
     checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.scheduler.limits);
     return {
-      row: [key, argumentsToSend(packed.payload, this.#host.sharesMemory, packed.mayAlias), references],
+      row: rowOf(
+        key,
+        argumentsToSend(packed.payload, this.#host.sharesMemory, packed.mayAlias),
+        references,
+        index,
+      ),
       nbytes: sizeOf(packed),
       inputs,
       // Dependents can't rely on a chosen key, because its task may be that of a caller that is not pure.
@@ -385,6 +397,7 @@ export class TaskSubmitter {
       inputs,
       this.#cancellation?.signal ?? inherited,
     );
+    if (row.length === 4 && state.mapIndex < 0) state.mapIndex = row[3] as number;
     state.contentKey = task.contentKey;
     state.isPureUnstated = this.pure === undefined || (this.pure && inputs.some(isPureUnstated));
     state.definition = definition;
@@ -399,6 +412,16 @@ export class TaskSubmitter {
     if (inherited !== undefined) noteInputs(state, inputs, inherited);
     this.#cancellation?.add(state);
   }
+}
+
+// hot: per task
+function rowOf(
+  key: Key,
+  args: TaskArguments,
+  references: readonly Reference[],
+  index: number | undefined,
+): TaskRow {
+  return index === undefined ? [key, args, references] : [key, args, references, index];
 }
 
 function isPureUnstated(state: KeyState): boolean {

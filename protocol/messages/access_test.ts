@@ -110,6 +110,8 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "list_jobs": "OSA",
     "get_job": "OSA",
     "get_job_output": "SA",
+    "get_call": "SA",
+    "explain_failure": "SA",
     "cancel_job": "SA",
     "has_what": "OSA",
     "heartbeat_worker": "w",

@@ -12,6 +12,7 @@ import { Topics } from "../extensions/coordination/topics.ts";
 import { FireAndForget } from "../extensions/coordination/fire_and_forget.ts";
 import { Variables } from "../extensions/coordination/variables.ts";
 import { Dashboard } from "../extensions/dashboard/dashboard.ts";
+import { Debugging } from "../extensions/debugging/debugging.ts";
 import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
 import { MetadataCollector } from "../extensions/diagnostics/metadata_collector.ts";
 import { PerformanceMetrics } from "../extensions/diagnostics/performance_metrics.ts";
@@ -95,6 +96,7 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new Replication(options.rebalance ?? REBALANCE),
     new MemoryManager(options.memoryManager ?? MEMORY_MANAGER),
     new Introspection(),
+    new Debugging(),
     new Dashboard(options.graphItems),
     new TaskStream(options.taskStreamLength ?? TASK_STREAM_LENGTH),
     new MetadataCollector(),

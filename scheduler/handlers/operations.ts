@@ -37,6 +37,7 @@ import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
 import { relayCalls } from "./actor_relay.ts";
+import type { DebuggingRequests } from "./debugging_requests.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import type { DashboardOperation } from "../http/dashboard_operation.ts";
@@ -72,7 +73,6 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
-import { checkFunctions } from "../driver/function_hashes.ts";
 import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
 
 /** What the handlers need from their scheduler. */
@@ -93,6 +93,8 @@ export interface OperationHost extends SubmitHost {
   readonly watch: PeerLiveness;
   /** Collects results from workers. */
   readonly gatherer: Gatherer;
+  /** Serves the requests about failed tasks. */
+  readonly debugging: DebuggingRequests;
   /** Stores values on workers. */
   readonly scatterRelay: ScatterRelay;
   /** Receives clients' stream messages. */
@@ -151,6 +153,8 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     },
     get_task_prefix_states: () => state.tasks.prefixStates(),
     gather: ({ keys }, comm, signal) => host.gatherer.gather(keys, serializersFor(comm), signal),
+    get_call: ({ key, to_run: toRun }, comm, signal) => host.debugging.getCall(key, toRun, comm.tls, signal),
+    explain_failure: ({ key }, comm, signal) => host.debugging.explainFailure(key, comm.tls, signal),
     scatter: async (request, _comm, signal) => {
       const { journalRefusal: refusal } = state;
       if (refusal !== undefined) {
@@ -433,13 +437,13 @@ async function serveConnectionStream(comm: Comm, receiver: StreamReceiver): Prom
   });
 }
 
-/** Forwards one message. Returns false if it names no client or worker, or its operation is unknown. */
+/** Forwards one message. Returns false if it names no client or worker, or its operation is not forwarded. */
 function passOn(message: RawMessage, receiver: StreamReceiver): boolean {
   const { client, worker } = message as Readonly<Record<"client" | "worker", unknown>>;
   if (typeof client === "string") {
     const parsed = parseClientStreamMessage(message);
-    if (parsed === undefined) return false;
-    checkFunctions([parsed]);
+    // The client would take such tasks for its own, and might replay their code on its machine.
+    if (parsed === undefined || parsed.op === "update-graph") return false;
     receiver.graphs.receive(client as ClientId, [parsed]);
     return true;
   }

@@ -66,6 +66,7 @@ const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: st
     "client/session/session.ts",
     "scheduler/state/",
     "worker/state/",
+    "worker/executor/guest/functions/",
     "worker/nanny/nanny_shell.ts",
   ],
 };

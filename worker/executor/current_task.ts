@@ -24,6 +24,10 @@ export interface CurrentTask {
  * different copy of this package than its worker runs.
  */
 const PLACE = Symbol.for("@dask/distributed/currentTask");
+/**
+ * Like `PLACE`, for the tasks that `Client.replay` calls. A test cluster may use `PLACE` in the same thread.
+ */
+const REPLAYS = Symbol.for("@dask/distributed/replayedTask");
 
 /** Returns the task that runs in this thread at the moment, if there is one. */
 type FindTask = () => CurrentTask | undefined;
@@ -31,6 +35,12 @@ type FindTask = () => CurrentTask | undefined;
 /** Lets {@linkcode currentTask} find tasks in this thread. */
 export function announceTasks(find: FindTask): void {
   Object.defineProperty(globalThis, PLACE, { value: find });
+}
+
+/** Lets {@linkcode currentTask} find the tasks that are replayed in this thread. */
+export function announceReplays(find: FindTask): void {
+  const before = Reflect.get(globalThis, REPLAYS) as FindTask | undefined; // of another copy of this package
+  Object.defineProperty(globalThis, REPLAYS, { value: () => find() ?? before?.(), configurable: true });
 }
 
 /**
@@ -54,7 +64,7 @@ export function announceTasks(find: FindTask): void {
  */
 export function currentTask(): CurrentTask {
   const find = Reflect.get(globalThis, PLACE) as FindTask | undefined;
-  const task = find?.();
+  const task = find?.() ?? (Reflect.get(globalThis, REPLAYS) as FindTask | undefined)?.();
   if (task !== undefined) return task;
   throw new DistributedError(
     "NO_TASK",

@@ -236,19 +236,41 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
   return calls.length === 0 ? asSent : `${asSent}; first submitted at ${calls.join(" or ")}`;
 }
 
+function find(site: Site): Places | null {
+  const found = onlyOccurrence(site);
+  if (found === undefined) return null;
+  const places = placesAt(found);
+  return (line, column) => places(line, line === 1 ? column - site.before : column);
+}
+
+/**
+ * Searches for the function with `hash` in this program's files. Returns where it is, with the number of
+ * characters that were sent before it.
+ *
+ * @param guess Describes the function if another program has submitted it.
+ */
+export function findSent(
+  hash: string,
+  guess: Pick<Site, "text" | "before">,
+): (Occurrence & Pick<Site, "before">) | undefined {
+  if (unread.length > 0) readStacks();
+  const site = sites.get(hash.slice(0, DIGITS)) ??
+    { ...guess, calls: [{ file: runtime.mainModule, position: "" }], captured: 0, places: undefined };
+  const found = onlyOccurrence(site);
+  return found && { ...found, before: site.before };
+}
+
 /**
  * Searches for a function in the files that submitted it, and in all local modules that they import. Returns
- * null unless the source occurs exactly once.
+ * undefined unless the source occurs exactly once.
  */
-function find({ text, before, calls, captured }: Site): Places | null {
+function onlyOccurrence({ text, calls, captured }: Site): Occurrence | undefined {
   const files = calls.map(urlOf);
   // The limit on captured call sites was reached, so the function may also have been submitted from any other
   // module. Search from the main module too.
   if (captured === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
   const [found, second] = occurrencesOf(text, files).take(2);
-  if (found === undefined || second !== undefined) return null;
-  const places = placesAt(found);
-  return (line, column) => places(line, line === 1 ? column - before : column);
+  return second === undefined ? found : undefined;
 }
 
 /** An occurrence of a function's source in a module. */
@@ -343,7 +365,7 @@ function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
 }
 
 /** Returns a function that maps zero-based lines and columns of compiled code to those of its source. */
-function mapOf(code: string): (line: number, column: number) => [number, number] | undefined {
+export function mapOf(code: string): (line: number, column: number) => [number, number] | undefined {
   const [, encoded = ""] = /sourceMappingURL=data:application\/json;base64,(\S+)/.exec(code) ?? [];
   const map = new SourceMap(JSON.parse(atob(encoded)));
   return (line, column) => {

@@ -355,6 +355,11 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     }]),
   ],
   wanted_by_others: [{ keys: KEYS, client: NAME }, KEY_LIST],
+  get_call: [
+    { key: KEY, to_run: kind([...same(true, false), [undefined, true]]) },
+    kind(same({ code: "NO_REPLAY", key: "x", reason: "why" }), [null, { key: "x" }, { key: "x", code: "" }]),
+  ],
+  explain_failure: [{ key: KEY }, kind(same(null, { key: "x", error: "Error" }), [{ key: "x" }, "x"])],
   similar_keys: [{ text: NAME }, KEY_LIST],
   performance: [{}, UNREAD],
   nbytes: [{ keys: or(null, KEYS), summary: flag(true) }, UNREAD],

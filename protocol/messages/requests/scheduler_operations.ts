@@ -24,6 +24,7 @@ import {
   type RawMessage,
 } from "../types/field_validators.ts";
 import { COORDINATION } from "./coordination.ts";
+import { DEBUGGING_REQUESTS } from "./debugging.ts";
 import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
 import type { SchedulerIdentity, WorkerIdentity } from "../monitoring/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
@@ -302,6 +303,7 @@ export const SCHEDULER_OPERATIONS = named({
   },
   ...COORDINATION,
   ...FAN_OUT_REQUESTS,
+  ...DEBUGGING_REQUESTS,
   ...JOB_REQUESTS,
   ...DETACHED_JOB_OPERATIONS,
   "add_keys": {

@@ -20,6 +20,7 @@ import {
   isInteger,
   isName,
   isRecord,
+  isSize,
   isString,
   type Key,
   MessageError,
@@ -65,9 +66,15 @@ import {
 
 /**
  * A task in a graph: its key, its arguments, and the positions in them where other tasks' results go. A task
- * for Python workers has its whole pickle instead of the arguments.
+ * for Python workers has its whole pickle instead of the arguments. A task of a `map` also has its index
+ * there.
  */
-export type TaskRow = readonly [key: Key, args: TaskArguments | OpaqueSpec, references: readonly Reference[]];
+export type TaskRow = readonly [
+  key: Key,
+  args: TaskArguments | OpaqueSpec,
+  references: readonly Reference[],
+  index?: number,
+];
 
 /** Tasks of one function. */
 export interface TaskGroupRows {
@@ -360,7 +367,8 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task
-      const isRow = Array.isArray(row) && row.length === 3 && isString(row[0]) &&
+      const isRow = Array.isArray(row) && (row.length === 3 || (row.length === 4 && isSize(row[3]))) &&
+        isString(row[0]) &&
         keyFromWire(row[0]) !== undefined && isTaskArguments(row[1]);
       const references = isRow ? referencesFromWire(row[2]) : undefined;
       if (!isRow || references === undefined) {

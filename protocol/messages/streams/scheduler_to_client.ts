@@ -109,6 +109,8 @@ export interface Blame {
   readonly worker: Address | null;
   /** Attempt number of the run that raised the error, starting at 1. */
   readonly attempt: number;
+  /** Position of the task that raised the error in its `map`, from 0; absent if it is not known. */
+  readonly index?: number;
 }
 
 /** Scheduler → client: the result was lost. It is computed again if possible. */

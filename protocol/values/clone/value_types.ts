@@ -151,6 +151,17 @@ export function findTaskClassesBy(find: typeof ofRunningTask): void {
   ofRunningTask = find;
 }
 
+/** Calls `decode`, which must be synchronous, with these classes in place of the registered ones. */
+export function withClassesNamed<T>(byName: TaskClasses["byName"], decode: () => T): T {
+  const before = ofRunningTask;
+  ofRunningTask = () => ({ byName, byPrototype: new Map(), field: new Uint8Array() });
+  try {
+    return decode();
+  } finally {
+    ofRunningTask = before;
+  }
+}
+
 /** Returns the classes of the task that the calling code belongs to, if it has any. */
 export function taskClasses(): TaskClasses | undefined {
   return ofRunningTask();

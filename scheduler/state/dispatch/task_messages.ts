@@ -168,11 +168,18 @@ export function markIfUncommitted(m: SchedulerMachine, ts: TaskState, cs: Client
 }
 
 /** Returns the report that a task failed (`task-erred`). */
-export function erredReport(ts: TaskState): ClientReport {
+export function erredReport(m: SchedulerMachine, ts: TaskState): ClientReport {
   assertTask(ts.failure !== null, ts, "is erred, but has no recorded failure");
   const { exception, traceback, worker = null, attempt = 1 } = ts.failure;
-  const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt };
+  const index = culpritOf(m, ts.failure)?.mapIndex ?? -1;
+  const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt, ...index >= 0 && { index } };
   return { op: "task-erred", key: ts.key, exception, traceback, blame };
+}
+
+/** Returns the task that raised an error, unless it was forgotten or retried. */
+export function culpritOf(m: SchedulerMachine, { culprit }: TaskFailure): TaskState | undefined {
+  const ts = m.tasks.get(culprit);
+  return ts?.failure?.culprit === culprit ? ts : undefined;
 }
 
 /** Maximum number of keys in an error's dependency path. The middle of a longer path is left out. */
@@ -205,7 +212,7 @@ export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState):
     const hasChoice = ts.whoHas.size > 1 && !ts.isActor;
     m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
-    m.outbox.sendToClient(cs, erredReport(ts));
+    m.outbox.sendToClient(cs, erredReport(m, ts));
   } else if (ts.isDeferred) {
     m.outbox.sendToClient(cs, { op: "key-finished", key: ts.key });
   }

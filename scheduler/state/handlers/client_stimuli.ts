@@ -15,6 +15,7 @@ import { reportTask } from "../dispatch/task_messages.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { noteSeen } from "../transitions/lost_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
+import { KEPT_INPUTS } from "../model/kept_inputs.ts";
 
 const UNKNOWN_KEY = "unknown key";
 const RESTARTED = "the cluster was restarted";
@@ -22,7 +23,7 @@ const RESTARTED = "the cluster was restarted";
 /** Registers a client, unless its name is taken. */
 export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   const { ask, client, session, task, isReadOnly = false } = stimulus;
-  if (m.clients.has(client)) {
+  if (m.clients.has(client) || client === KEPT_INPUTS) {
     const refusal = `Cannot register client "${client}": a client with that name is already registered`;
     return m.answer(ask, { op: "add-client", refusal });
   }
@@ -36,6 +37,7 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   cs.isReadOnly = isReadOnly;
   cs.jobName = stimulus.jobName ?? cs.jobName;
   cs.owner = stimulus.owner ?? null;
+  cs.plainDetails.submitterIdentity = cs.owner?.identity ?? "";
   cs.openedBy = task ?? null;
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
@@ -102,7 +104,8 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
 
 /** Returns the datasets, variables and queues that still list a task which was cancelled. */
 function holdersOfCancelled(m: SchedulerMachine): ClientState[] {
-  return m.clients.values().filter(({ isInternal, refusedKeys }) => isInternal && refusedKeys.size > 0).toArray();
+  return m.clients.values().filter(({ isInternal, refusedKeys }) => isInternal && refusedKeys.size > 0)
+    .toArray();
 }
 
 function whyUnknown(key: Key, holders: readonly ClientState[]): string {
@@ -233,7 +236,12 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
     for (const [wanter, byInput] of cancelled) {
       const own = wanter === cs && message.number !== undefined && { own: true }; // Python sends no number
       for (const [input, keys] of byInput) {
-        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...whyCancelled(message, input), ...own });
+        m.outbox.sendToClient(wanter, {
+          op: "cancelled-keys",
+          keys,
+          ...whyCancelled(message, input),
+          ...own,
+        });
       }
     }
     // Acknowledge last, so that the client has received all cancellations by then.
@@ -301,6 +309,7 @@ export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards
     if (causes.length === 0) m.recommendations.add(ts, State.WAITING);
     for (const cause of causes) failed.add(cause);
   }
+  m.extensions.tasksRetried(m, failed);
   // Leave out tasks that failed again immediately, or the caller would wait for a report that never comes.
   // Dask includes them.
   return () => {

@@ -149,7 +149,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
     for (const row of group.tasks) { // hot: per task
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) {
-        if (ts.sequence < sequence) known.push(ts); // otherwise a duplicate within this message
+        if (ts.sequence < sequence) known.push(resubmitted(m, ts, row)); // else a duplicate in this message
         continue;
       }
       const reason = refusal || admit(rowBytes(m, row), group.function, row[0]);
@@ -163,6 +163,16 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
   const first = created[0];
   if (first !== undefined && message.more === true && message.groups.length === 1) first.group.isLarge = true;
   return { created, known };
+}
+
+/** Notes that a row names a known task, and returns the task. */
+function resubmitted(m: SchedulerMachine, ts: TaskState, row: TaskRow): TaskState {
+  if (ts.mapIndex >= 0 && ts.mapIndex !== row[3]) {
+    ts.mapIndex = -1; // it would mislead one of the callers
+    m.journal?.inputsChanged(ts);
+  }
+  m.extensions.taskResubmitted(m, ts);
+  return ts;
 }
 
 function rowBytes(m: SchedulerMachine, row: TaskRow): number { // hot: per task
@@ -196,7 +206,7 @@ function collectRows(
     const refusal = m.journal?.refusal ?? m.extensions.refusal(group.function);
     for (const row of group.tasks) {
       const ts = m.tasks.get(row[0]);
-      if (ts !== undefined) known.push(ts);
+      if (ts !== undefined) known.push(resubmitted(m, ts, row));
       else if (!byKey.has(row[0])) {
         const made = new GraphRow(group, row, refusal || admit(rowBytes(m, row), group.function, row[0]));
         byKey.set(row[0], made);
@@ -279,7 +289,8 @@ class TaskFactory {
   }
 
   /** Creates the task at position `order` in the graph. */
-  make(rows: TaskGroupRows, [key, args, references]: TaskRow, order: number): TaskState { // hot: per task
+  make(rows: TaskGroupRows, row: TaskRow, order: number): TaskState { // hot: per task
+    const [key, args, references] = row;
     const { function: hash, variant } = rows;
     const details = variant === undefined ? this.#details : this.#variants?.[variant];
     assert(details !== undefined, "A task refers to an options variant that its graph lacks");
@@ -289,7 +300,9 @@ class TaskFactory {
     const isPython = args instanceof Pickled;
     const spec: RunSpec = isPython ? args : [hash, args, references];
     const group = isPython ? groups.ofName(key) : groups.ofFunction(hash, key);
-    return this.#m.addTask(key, spec, group, this.#place.priority(order), details);
+    const ts = this.#m.addTask(key, spec, group, this.#place.priority(order), details);
+    if (row.length === 4) ts.mapIndex = row[3] as number;
+    return ts;
   }
 
   /**
@@ -377,6 +390,7 @@ function isEmpty(record: object): boolean {
 function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails { // hot: per batch
   if (isEmpty(annotations)) return cs.plainDetails;
   const details = new TaskDetails(cs.id, annotationsToSend(annotations));
+  details.submitterIdentity = cs.plainDetails.submitterIdentity;
   const { workers, resources } = annotations;
   details.retries = annotations.retries ?? 0;
   details.retryPolicy = annotations.retry_policy ?? null;

@@ -261,16 +261,19 @@ function amountOf(value: unknown): number {
   return typeof value === "number" || typeof value === "bigint" ? Number(value) : Infinity;
 }
 
-/** Returns the initial details for tasks with these annotations. The tasks of a graph share them. */
+/**
+ * Returns the initial details for tasks with these annotations. The tasks of a graph share them. They have no
+ * `submitterIdentity`, because a worker has made the tasks.
+ */
 function detailsOf(
   cs: ClientState,
   annotations: PythonRow["annotations"],
   known: Map<PythonRow["annotations"], TaskDetails>,
 ): TaskDetails {
-  if (annotations === null) return cs.plainDetails;
   let details = known.get(annotations);
   if (details !== undefined) return details;
-  known.set(annotations, details = new TaskDetails(cs.id, annotations));
+  known.set(annotations, details = new TaskDetails(cs.id, annotations ?? undefined));
+  if (annotations === null) return details;
   const { retries, workers, allow_other_workers: isLoose, resources } = annotations;
   if (typeof retries === "number") details.retries = retries;
   const names: readonly unknown[] = Array.isArray(workers) ? workers : [workers];

@@ -21,6 +21,7 @@ import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
 import { isLarger, mayBeRefused } from "../placement/memory_fit.ts";
 import { haveSameConstraints, isPossibleWorker, mustRunAlone } from "../placement/constraints.ts";
+import { isExpendable } from "../model/kept_inputs.ts";
 
 /**
  * Range of bandwidths that are accepted from workers' reports, in bytes per second. A bandwidth near zero
@@ -145,7 +146,7 @@ export function removeWorker(
     const isActorLost = isActorOf(ts, ws);
     removeReplica(m, ts, ws);
     if (ts.whoHas.size > 0 && !isActorLost) continue;
-    unique.push(ts);
+    if (!isExpendable(ts)) unique.push(ts);
     m.recommendations.add(ts, ts.isData ? State.FORGOTTEN : State.RELEASED);
   }
   const loss = { recomputed: [] as Key[], lost: [] as Key[], cancelled: [] as Key[], givenUp };

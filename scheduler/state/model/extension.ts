@@ -106,6 +106,14 @@ export interface Extension {
   taskRan?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished | TaskErred): void;
   /** A run of a task failed on a worker, and the task will be retried. */
   taskRetried?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void;
+  /**
+   * A task that was sent to a worker has failed with an error of its own. Its inputs are not released yet.
+   */
+  taskFailed?(m: SchedulerMachine, ts: TaskState): void;
+  /** A client retries these failed tasks. What this hook recommends happens before they start. */
+  tasksRetried?(m: SchedulerMachine, tasks: Iterable<TaskState>): void;
+  /** A client submits a watched task again, and is about to want it. */
+  taskResubmitted?(m: SchedulerMachine, ts: TaskState): void;
   /** A task that was passed to {@linkcode Extensions.watch} changed its state. */
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
@@ -337,6 +345,19 @@ export class Extensions {
 
   taskRetried(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
     for (const extension of this.#all) extension.taskRetried?.(m, ts, ws, message);
+  }
+
+  taskFailed(m: SchedulerMachine, ts: TaskState): void {
+    for (const extension of this.#all) extension.taskFailed?.(m, ts);
+  }
+
+  tasksRetried(m: SchedulerMachine, tasks: Iterable<TaskState>): void {
+    for (const extension of this.#all) extension.tasksRetried?.(m, tasks);
+  }
+
+  taskResubmitted(m: SchedulerMachine, ts: TaskState): void {
+    if (!this.#watched.has(ts)) return;
+    for (const extension of this.#all) extension.taskResubmitted?.(m, ts);
   }
 
   taskChanged(m: SchedulerMachine, ts: TaskState): void { // hot: per transition

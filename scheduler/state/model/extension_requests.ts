@@ -85,8 +85,39 @@ export type DashboardRequest =
   | { readonly op: "task_list"; readonly filter: TaskFilter }
   | { readonly op: "task_page" | "task_error"; readonly key: Key };
 
+/** Asks for the call of a task, and keeps its inputs in memory until {@linkcode ReturnCall}. */
+export interface BorrowCall {
+  /** Operation name. */
+  readonly op: "borrow_call";
+  /** Key of the task, or of a dependent that has inherited its error. */
+  readonly key: Key;
+  /** Identity of the caller's certificate; empty without TLS. */
+  readonly identity: string;
+  /** Whether the caller will run the function. */
+  readonly toRun: boolean;
+}
+
+/** Ends what {@linkcode BorrowCall} began. */
+export interface ReturnCall {
+  /** Operation name. */
+  readonly op: "return_call";
+  /** The id in its answer. */
+  readonly id: number;
+}
+
+/** Asks for the error of a task, and for how to get a preview of its input. */
+export interface AskFailure extends Pick<BorrowCall, "key" | "identity"> {
+  /** Operation name. */
+  readonly op: "failure_facts";
+  /** Whether the caller has `administer` access. */
+  readonly isAdministrator: boolean;
+}
+
 /** A request that an extension answers. */
 export type ExtensionRequest =
+  | AskFailure
+  | BorrowCall
+  | ReturnCall
   | DashboardRequest
   | AskPlaces
   | AskProgress

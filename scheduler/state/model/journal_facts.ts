@@ -113,6 +113,8 @@ export interface TaskOptionsFact {
   readonly isActor: boolean;
   /** Default: false. */
   readonly isPure?: boolean;
+  /** Default: null. */
+  readonly submitterIdentity?: string | null;
 }
 
 /** The definitions of a page of tasks. All fields but the last two have one entry per task. */
@@ -131,6 +133,8 @@ export interface TasksFact {
   readonly inputs: readonly (readonly number[])[];
   /** Negated user priority, generation, and position in the generation. */
   readonly priorities: readonly (readonly [number, number, number])[];
+  /** Positions of the tasks in their `map`; -1 for none. Default: none. */
+  readonly mapIndexes?: readonly number[];
   /** Indexes into `optionSets`. */
   readonly options: readonly number[];
   /** The distinct options of the tasks. */

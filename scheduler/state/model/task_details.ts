@@ -72,6 +72,7 @@ export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
 /** Storage for the fields of {@linkcode DetailedTask}. Each field is documented there. */
 export class TaskDetails {
   readonly submitter: ClientId | null;
+  submitterIdentity: string | null = null;
   annotations: Readonly<Record<string, unknown>>;
   retries = 0;
   retryPolicy: RetryPolicy | null = null;
@@ -129,6 +130,14 @@ export class DetailedTask {
   /** The client that submitted the task or scattered the value; null if it is not known. */
   get submitter(): ClientId | null {
     return this.#details.submitter;
+  }
+
+  /**
+   * Identity of the certificate whose holder chose the task's code; empty without TLS. Null if others could
+   * have chosen it, or that is not known. Unlike the name of a client, nobody else can take it later.
+   */
+  get submitterIdentity(): string | null {
+    return this.#details.submitterIdentity;
   }
 
   /** Annotations that are sent to the worker with the task. */

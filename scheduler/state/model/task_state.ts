@@ -146,6 +146,8 @@ export class TaskState extends DetailedTask {
   readonly order: number;
   /** Orders tasks of equal priority: the one that was created earlier runs first. */
   readonly sequence: number;
+  /** Position in the `map` that submitted the task, from 0; -1 for none, or if several calls disagree. */
+  mapIndex: number = -1;
   /** Current state. Set by {@linkcode TaskState.setState}. */
   state: State = State.RELEASED;
   /** Recommended next state, or `NONE`. Owned by `Recommendations`. */

@@ -171,7 +171,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
     const isOut = dts.state === State.RELEASED || dts.state === State.ERRED;
     if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
   }
-  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(m, ts));
   m.features.taskMemory.keepError(ts);
 }
 
@@ -197,13 +197,14 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   ts.isDeferred = false;
   m.failures.add(ts);
   m.features.fairShare.ended(ts);
+  if (ts.failure.culprit === ts.key) m.extensions.taskFailed(m, ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
   for (const dts of ts.dependencies.list) {
     dts.removeWaiter(ts);
     if (!dts.needed && dts.state !== State.ERRED) m.recommendations.add(dts, State.RELEASED);
   }
   ts.clearWaiters();
-  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(m, ts));
   m.features.taskMemory.keepError(ts);
 }
 

@@ -347,6 +347,8 @@ function ownMessages(): unknown[] {
     { op: "dashboard", target: "/dashboard/task.json?key=inc-1" },
     { op: "explain", keys: ["inc-1"] },
     { op: "similar_keys", text: "inc" },
+    { op: "get_call", key: "inc-1", to_run: true },
+    { op: "explain_failure", key: "inc-1" },
     { op: "unfinished_tasks", keys: ["inc-1"] },
     { op: "wanted_by_others", keys: ["inc-1"], client: "Client-fuzz" },
     { op: "performance" },

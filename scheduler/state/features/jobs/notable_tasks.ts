@@ -3,13 +3,13 @@
 import { shortened } from "../../../../internal/shortened.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
-import { decodeError, type RemoteErrorInfo } from "../../../../protocol/values/errors/remote_error.ts";
+import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
+import { errorText } from "../../../../protocol/values/errors/error_text.ts";
 import { FAILURES_MAX, type Job, NAME_MAX, SLOWEST_MAX, type Tally } from "../../model/job.ts";
 import type { ErrorPayload } from "../../model/task_details.ts";
 
-/** Maximum characters of a kept error, and of each message in it. */
+/** Maximum characters of a kept error. */
 const ERROR_MAX = 4000;
-const MESSAGE_MAX = 1000;
 
 /** Lists a run if it is among the job's slowest. */
 export function addRun( // hot: per task
@@ -56,12 +56,4 @@ export function removeFailure(job: Job, key: Key): boolean {
 
 function keptKey(key: Key): Key {
   return key.length <= NAME_MAX ? key : shortened(keyText(key), NAME_MAX) as Key;
-}
-
-/** Returns an error's name, message, stack and causes. A long message leaves room for the stack. */
-function errorText({ name, message, stack = "", cause }: RemoteErrorInfo): string {
-  const head = `${name}: ${message}`;
-  const frames = stack.replace(head, "").replace(/^\n+/, "").trimEnd();
-  const causes = cause === undefined ? "" : `Caused by: ${errorText(cause)}`;
-  return [shortened(head, MESSAGE_MAX), frames, causes].filter(Boolean).join("\n");
 }

@@ -23,6 +23,7 @@ export function optionsFact(details: TaskDetails): TaskOptionsFact {
     resources: details.resources,
     isActor: details.isActor,
     isPure: details.isPure,
+    submitterIdentity: details.submitterIdentity,
   };
 }
 
@@ -37,6 +38,7 @@ export function restoredOptions(fact: TaskOptionsFact): TaskDetails {
   details.resources = fact.resources;
   details.isActor = fact.isActor;
   details.isPure = fact.isPure ?? false;
+  details.submitterIdentity = fact.submitterIdentity ?? null;
   return details;
 }
 

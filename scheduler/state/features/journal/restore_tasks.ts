@@ -49,7 +49,9 @@ function createTasks(m: JournaledMachine, page: TasksFact): TaskState[] {
     const spec = (hash === null ? work : [hash, work, at(page.references, i)]) as RunSpec | null;
     const group = hash === null ? m.groups.ofName(key) : m.groups.ofFunction(hash, key);
     m.sequence = at(page.numbers, i);
-    return m.addTask(key, spec, group, at(page.priorities, i), at(options, at(page.options, i)));
+    const ts = m.addTask(key, spec, group, at(page.priorities, i), at(options, at(page.options, i)));
+    ts.mapIndex = page.mapIndexes?.[i] ?? -1;
+    return ts;
   });
   m.spans.join(tasks, [], m.now);
   return tasks;

@@ -169,6 +169,7 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
     references: entries.map(({ ts }) => ts.references),
     inputs: entries.map(({ ts }) => ts.dependencies.list.map(({ sequence }) => sequence)),
     priorities: entries.map(({ ts }) => ts.priority),
+    ...entries.some(({ ts }) => ts.mapIndex >= 0) && { mapIndexes: entries.map(({ ts }) => ts.mapIndex) },
     options: entries.map(({ details }) => options.indexOf(details, optionsFact)),
     optionSets: options.values,
     functionHashes: hashes.values,

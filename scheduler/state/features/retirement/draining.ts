@@ -7,6 +7,7 @@
 import { assert } from "../../../../internal/assert.ts";
 import type { WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { isActorOf } from "../../handlers/worker_membership.ts";
+import { isExpendable } from "../../model/kept_inputs.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import { memoryUsed } from "../../model/worker_memory.ts";
@@ -106,10 +107,11 @@ export function checkDraining(
       asked.delete(ts);
       continue;
     }
-    unsafe++;
     const before = asked.receiverOf(ts);
     const isAsked = before !== undefined && canTake(m, before, ts);
     const receiver = isAsked ? before : chooseReceiver(m, retirement, ts, round);
+    if (receiver === undefined && isExpendable(ts)) continue;
+    unsafe++;
     if (receiver === undefined) {
       lacksReceiver = true;
       stuck++;

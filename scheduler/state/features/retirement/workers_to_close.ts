@@ -3,6 +3,7 @@
 import { StringSet } from "../../../../internal/collections/string_map.ts";
 import { sum } from "../../../../internal/sum.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
+import { expendableBytes } from "../../model/kept_inputs.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { DownscaleOptions, RetireOptions } from "../../model/stimulus.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
@@ -55,7 +56,8 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
   // A worker without a memory limit can take all results; Dask counts it as able to take none.
   let unlimited = candidates.filter((ws) => ws.memoryLimit === 0).length;
   const mayGoByMemory = n === undefined || options.memoryRatio !== undefined;
-  const needed = (options.memoryRatio ?? 2) * sum(candidates, (ws) => ws.nbytes);
+  const held = sum(candidates, (ws) => ws.nbytes) - expendableBytes(m.clients, new Set(candidates));
+  const needed = (options.memoryRatio ?? 2) * held;
   const chosen: Address[] = [];
   for (const ws of candidates) {
     if (n === undefined && ws.processing.size > 0) break;

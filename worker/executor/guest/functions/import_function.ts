@@ -17,6 +17,7 @@ import { importablePackage, isPackages, NO_PACKAGES, preparePackage } from "../m
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
 import { noteEvaluated } from "../programs/import_effects.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
+import { localCode } from "./local_code.ts";
 
 /** A function that is ready to be called. */
 export interface Imported {
@@ -97,6 +98,8 @@ export interface Located extends Pick<Imported, "check"> {
 }
 
 async function locate(url: string, versions: ModuleVersions | undefined): Promise<Located> {
+  const own = localCode.getStore()?.specifierOf(url, versions);
+  if (own !== undefined) return { specifier: own };
   if (versions === undefined) checkPresent(url);
   const { web, packages = NO_PACKAGES } = versions ?? {};
   setHooks();
@@ -126,9 +129,8 @@ async function importError(
   suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
   const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
   const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
-  return new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
-    cause,
-  });
+  const where = localCode.getStore() === undefined ? "on this worker" : "in this process";
+  return new FunctionLoadError(`Cannot import "${url}" ${where}: ${withoutVersions(reason)}`, { cause });
 }
 
 async function importFunction(

@@ -28,6 +28,7 @@ import {
   type StopPoints,
 } from "../../../../protocol/messages/functions/cancellation_points.ts";
 import type { CachedBody } from "../../../../protocol/messages/functions/cached_tasks.ts";
+import { PREVIEW } from "../../../../protocol/messages/functions/input_preview.ts";
 import type { CachedTasks } from "../cache/cached_tasks.ts";
 import { setHooks } from "../modules/module_versions.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
@@ -45,6 +46,8 @@ import {
 } from "./import_function.ts";
 import { importBagFunction, importOwnExport } from "./bag_function.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
+import { localCode, type RelocatedSource } from "./local_code.ts";
+import { previewOf } from "./preview_function.ts";
 import { ProgramClasses } from "./program_classes.ts";
 import { noteInsertions, PREFIX } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "../guards/cancellation_checks.ts";
@@ -110,6 +113,7 @@ export function loadFunction(
   if (kind === "cache-admin") {
     return async (action, folder, name) => (await importCache()).administer(action, folder, name);
   }
+  if (kind === PREVIEW) return previewOf as TaskFunction;
   const fn = loadUserFunction(body, fields, checks, hash);
   return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, checks)) : fn;
 }
@@ -174,11 +178,12 @@ function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: str
     throw new FunctionLoadError(`Cannot load a function: its fields "name" and "source" must be strings`);
   }
   const url = `task:${encodeURIComponent(name)}/${hash.slice(0, 16)}`;
-  if (IMPORT.test(source)) setHooks();
+  const local = localCode.getStore();
+  if (local === undefined && IMPORT.test(source)) setHooks();
   const names = TASK_NAME.test(source) ? TASK_NAMES : {};
   const made = checks !== undefined && isStopPoints(stops, source.length)
     ? evaluate(name, source, stops, checks, url, names)
-    : evaluate(name, source, [], CHECKS, url, names);
+    : evaluate(name, source, [], CHECKS, url, names, local?.relocate(source, hash));
   if (typeof made !== "function") {
     throw new FunctionLoadError(
       `Cannot load function "${name}": its source evaluates to type ${typeof made}, not to a function`,
@@ -329,7 +334,8 @@ async function loadMember({ bodies, index }: Fields, checks: CheckSnippets | und
   if (loaded === undefined) {
     const { closure, check } = await loadClosure(decodeBody(body), (part) => loadPart(part, checks));
     if (groups.size >= CLASSES_MAX) groups.clear();
-    loaded = groups.getOrInsertComputed(hash, () => ({ group: new Group(closure), check }));
+    // Another task may have loaded it meanwhile.
+    groups.set(hash, loaded = groups.get(hash) ?? { group: new Group(closure), check });
   }
   return { ...loaded, fn: loaded.group.at(Number(index)) };
 }
@@ -376,7 +382,11 @@ const TASK_NAMES = { currentTask, workerClient: loadWorkerClient, Reschedule };
 /** Matches source that may use one of `TASK_NAMES`, possibly spelled with Unicode escapes. */
 const TASK_NAME = /currentTask|workerClient|Reschedule|\\u/;
 
-/** Evaluates the source of a function, with `names` in scope in addition to the globals. */
+/**
+ * Evaluates the source of a function, with `names` in scope in addition to the globals.
+ *
+ * @param relocated What a replay evaluates instead.
+ */
 function evaluate(
   name: string,
   source: string,
@@ -384,6 +394,7 @@ function evaluate(
   checks: CheckSnippets,
   url: string,
   names: Readonly<Record<string, unknown>>,
+  relocated?: RelocatedSource,
 ): unknown {
   const parameters = Object.keys(names).join();
   // Most functions use none of the names, and compile faster without a wrapper function.
@@ -391,7 +402,8 @@ function evaluate(
   // Strict mode, like the module that the function came from. The prefix adds no line, to keep line numbers.
   const prefix = isPlain ? PREFIX : `"use strict";((${parameters})=>(`;
   const end = isPlain ? ")" : "))";
-  const text = `${prefix}${withChecks(source, stops, checks)}\n${end}\n//# sourceURL=${url}`;
+  const code = relocated?.source ?? withChecks(source, stops, checks);
+  const text = `${prefix}${code}\n${end}\n${relocated?.comments ?? `//# sourceURL=${url}`}`;
   noteInsertions(url, prefix, source, stops, checks);
   try {
     const made = (0, eval)(text) as TaskFunction; // indirect eval sees only globals

@@ -1,0 +1,85 @@
+/** Decides who may have the call of a task, and whether its inputs can still be had. */
+
+import type { CallRefusal, InputPosition } from "../../../protocol/messages/requests/debugging.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { Exposure, State, type TaskState } from "../../state/model/task_state.ts";
+import { FAILURES_MAX } from "./failed_inputs.ts";
+
+const KEPT = `The scheduler keeps the inputs of ${FAILURES_MAX} failed tasks of a job, up to a size limit, ` +
+  "while their workers live. To be sure of an input, hold its Future";
+
+/** Says why a task is no call of a TypeScript function; undefined if it is one. */
+export function whyNoCall(ts: TaskState): string | undefined {
+  if (ts.isData) return "it is a scattered value, which has no function";
+  if (ts.group.function === null) return "it is a Python task";
+  return ts.isActor ? "it creates an actor" : undefined;
+}
+
+/**
+ * Says why a client may not have a task's call; undefined if it may. The call has code that the client will
+ * run, so no access level replaces the certificate, and neither does wanting the same key.
+ *
+ * @param identity That of the client's certificate; empty without TLS.
+ */
+export function whyRefused(ts: TaskState, identity: string, toRun: boolean): string | undefined {
+  const noCall = whyNoCall(ts);
+  if (noCall !== undefined) return noCall;
+  if (ts.submitterIdentity === null) {
+    return "the scheduler does not know whose code it is: a Python client submitted it, " +
+      "or the journal of an earlier release had it";
+  }
+  if (ts.submitterIdentity !== identity) {
+    return "it was submitted with another certificate, or by a detached job. Equal pure calls share the task of the first caller";
+  }
+  if (toRun && ts.annotations["permissions"] !== undefined) {
+    return 'it ran in a sandbox ("permissions"), and would have all permissions of this process. ' +
+      "inputsOf returns its arguments";
+  }
+  const actor = ts.dependencies.list.find(({ isActor }) => isActor);
+  if (actor !== undefined) {
+    return `it takes the actor "${keyText(actor.key)}", whose state may have changed since`;
+  }
+  const hasEnded = ts.state === State.ERRED || ts.exposure !== Exposure.NONE;
+  return hasEnded ? undefined : `it has not ended; its state is "${ts.stateName}"`;
+}
+
+/** Returns the keys of a task's inputs, and where each goes in the arguments. */
+export function inputPositions({ references }: TaskState): { keys: Key[]; positions: InputPosition[] } {
+  const indexes = new Map<Key, number>();
+  const positions = references.map(([key, ...path]): InputPosition => [
+    indexes.getOrInsertComputed(key, () => indexes.size),
+    ...path,
+  ]);
+  return { keys: [...indexes.keys()], positions };
+}
+
+/** Whether a task's result exists, on a worker or as the scheduler's copy. */
+export function hasValue(ts: TaskState): boolean {
+  return ts.state === State.MEMORY || ts.hasOnlyCopy;
+}
+
+/**
+ * Returns the existing results from which only pure tasks lead to the inputs of a task; or a refusal, if
+ * another task would have to run again.
+ */
+export function sourcesOf(ts: TaskState): Set<TaskState> | CallRefusal {
+  const sources = new Set<TaskState>();
+  const missing = new Set([ts]);
+  for (const one of missing) { // also visits tasks added during the loop
+    if (one.lost !== null) return inputGone(ts, one.lost.key, "a scattered value can't be recomputed");
+    for (const input of one.dependencies) {
+      if (hasValue(input)) sources.add(input);
+      else if (input.state === State.ERRED) return inputGone(ts, input.key, "its task has failed");
+      else if (input.isPure) missing.add(input);
+      else return inputGone(ts, input.key, "its task is not pure, so it is not run again");
+    }
+  }
+  return sources;
+}
+
+/** Returns the refusal for a task that needs the result of `input`, directly or not. */
+export function inputGone(ts: TaskState, input: Key, why: string): CallRefusal {
+  const reason = `the result of "${keyText(input)}" is gone, and ${why}. ${KEPT}`;
+  return { code: "INPUTS_GONE", key: keyText(ts.key), reason };
+}

@@ -1,0 +1,68 @@
+/**
+ * Keeps the inputs of the first failures of each job, for as long as those tasks stay failed. Programs can't
+ * tell: an input is given up before a retry or a new call could get it in place of a new result.
+ */
+
+import { sum } from "../../../internal/sum.ts";
+import { NO_PROGRAM, type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
+import { isExpendable } from "../../state/model/kept_inputs.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
+import { State, TaskState } from "../../state/model/task_state.ts";
+import { transition } from "../../state/transitions/transitions.ts";
+import type { Holds } from "./holds.ts";
+
+/** Maximum number of failed tasks of one program whose inputs are kept. */
+export const FAILURES_MAX = 5;
+/** Limits on the total size of those inputs: in bytes, and as a share of a worker's memory limit. */
+const [BYTES_MAX, MEMORY_SHARE] = [2 ** 30, 0.1];
+
+/** The failed tasks whose inputs are kept. Each is the holder of its inputs. */
+export class FailedInputs {
+  readonly #holds: Holds<object>;
+  readonly #byProgram = new Map<ProgramId, Set<TaskState>>();
+
+  constructor(holds: Holds<object>) {
+    this.#holds = holds;
+  }
+
+  /** Keeps those inputs of a task that fit. Pure ones come last, because they can be recomputed. */
+  keep(m: SchedulerMachine, ts: TaskState): void {
+    if (ts.dependencies.size === 0 || ts.submitterIdentity === null || ts.group.function === null) return;
+    const failures = this.#byProgram.get(ownerOf(ts)) ?? new Set();
+    if (ts.isActor || failures.size >= FAILURES_MAX || failures.has(ts)) return;
+    const kept = new Set(failures.values().flatMap((other) => this.#holds.heldBy(other)));
+    let bytes = sum([...kept], ({ size }) => size);
+    const inputs = ts.dependencies.list.filter(({ whoHas, isActor }) => whoHas.size > 0 && !isActor);
+    for (const input of inputs.sort((a, b) => Number(a.isPure) - Number(b.isPure) || a.size - b.size)) {
+      const added = kept.has(input) ? 0 : input.size;
+      const limit = MEMORY_SHARE * (input.whoHas.list[0]?.memoryLimit || Infinity);
+      if (bytes + added > Math.min(BYTES_MAX, limit)) continue;
+      bytes += added;
+      this.#holds.add(m, ts, input);
+    }
+    this.#byProgram.set(ownerOf(ts), failures.add(ts));
+    m.extensions.watch(ts);
+  }
+
+  /** Gives up the inputs of a task, if they are kept. */
+  drop(m: SchedulerMachine, ts: TaskState): void {
+    const failures = this.#byProgram.size === 0 ? undefined : this.#byProgram.get(ownerOf(ts));
+    if (failures?.delete(ts) !== true) return;
+    if (failures.size === 0) this.#byProgram.delete(ownerOf(ts));
+    m.extensions.unwatch(ts);
+    this.#holds.removeAll(m, ts);
+  }
+
+  /** Frees a kept result that is submitted again, so that its function is called again. */
+  makeWayFor(m: SchedulerMachine, ts: TaskState): void {
+    if (ts.isPure || ts.isData || ts.state !== State.MEMORY || !isExpendable(ts)) return;
+    for (const holder of this.#holds.holdersOf(ts)) {
+      if (holder instanceof TaskState) this.#holds.remove(m, holder, ts);
+    }
+    if (!ts.needed) transition(m, ts, State.RELEASED);
+  }
+}
+
+function ownerOf({ submitter }: TaskState): ProgramId {
+  return submitter === null ? NO_PROGRAM : programOf(submitter);
+}

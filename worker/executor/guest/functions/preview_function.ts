@@ -1,0 +1,46 @@
+/** The function of kind `preview`, which describes the arguments of a task. It runs no code of the user. */
+
+import { inspect } from "node:util";
+import { shortened } from "../../../../internal/shortened.ts";
+import { isolated } from "../../../../protocol/framing/payload_copies.ts";
+import { type CallLayout, ownArguments } from "../../../../protocol/messages/functions/call_layout.ts";
+import type { NestedPayload, PreviewRequest } from "../../../../protocol/messages/functions/input_preview.ts";
+import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import { type ValueType, withClassesNamed } from "../../../../protocol/values/clone/value_types.ts";
+import { deserializeArguments, deserializeValue } from "../../../../protocol/values/serialize.ts";
+import { placeInputs } from "../../substitute_dependencies.ts";
+
+/** Maximum number of characters of a preview. */
+const PREVIEW_MAX = 2000;
+const STYLE = { depth: 4, maxArrayLength: 10, maxStringLength: 200, breakLength: 100 };
+
+/** Returns a task's arguments as `console.log` would print them, shortened. */
+export function previewOf({ layout, args, positions, inputs }: PreviewRequest): string {
+  const values = withClassesNamed(new Map(layout.classes.map(standInFor)), () => {
+    const given = args instanceof Uint8Array ? args : payloadOf(args);
+    const all = deserializeArguments(given, ({ key }) => shownAs(`actor "${key}"`));
+    placeInputs(all, positions, (index) => {
+      const input = inputs[index] ?? "";
+      return typeof input === "string" ? shownAs(input) : deserializeValue(payloadOf(input));
+    });
+    return ownArguments(layout, all);
+  });
+  return shortened(inspect(values, STYLE), PREVIEW_MAX);
+}
+
+function payloadOf({ header, frames }: NestedPayload): Serialized {
+  return isolated(new Serialized(header, frames));
+}
+
+function shownAs(text: string): object {
+  return { [inspect.custom]: () => `<${text}>` };
+}
+
+/**
+ * Returns an empty class with the name of a registered one. With a codec, it shows what `encode` returned.
+ */
+function standInFor([name, hasCodec]: CallLayout["classes"][number]): [string, ValueType] {
+  const Class = Object.defineProperty(class {}, "name", { value: name });
+  const codec = { encode: String, decode: (encoded: unknown) => Object.assign(new Class(), { encoded }) };
+  return [name, { name, Class, codec: hasCodec ? codec : undefined }];
+}
