@@ -31,7 +31,7 @@ print(
     json.dumps(
         {
             "version": distributed.__version__,
-            "Client": members(Client),
+            "Client": members(Client) + ["recreate_error_locally", "recreate_task_locally"],  # set per instance
             "Future": members(Future),
             "as_completed": members(as_completed),
             "LocalCluster": members(LocalCluster),

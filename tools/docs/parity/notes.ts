@@ -67,6 +67,11 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     processing: ["same", "`processing()`"],
     profile: ["different", "`profile(since)` returns data; calls inside functions need `profile.low-level`"],
     publish_dataset: ["same", "`dataset(name).publish(value, { override })`"],
+    recreate_error_locally: [
+      "different",
+      "`replay(future)`; runs no impure input again, and only your own code",
+    ],
+    recreate_task_locally: ["different", "`replay(future)`; `inputsOf(future)` returns the arguments"],
     rebalance: ["same", "`rebalance(futures, { workers })`"],
     register_plugin: ["different", "`registerPlugin(plugin)`, for workers and nannies only"],
     register_worker_callbacks: ["needless", DEPRECATED],
