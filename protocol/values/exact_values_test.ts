@@ -123,9 +123,9 @@ const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, r
   "a WebAssembly.Module": [
     [new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0))],
     "value[0]",
-    /can't be copied; send the module's bytes/,
+    /its class; send the module's bytes/,
   ],
-  "a WeakRef": [[new WeakRef({})], "value[0]", /can't be copied; send plain data, and create the instance/],
+  "a WeakRef": [[new WeakRef({})], "value[0]", /its class; send plain data, and create the instance/],
   "an array of a class": [[List.from([1])], "value[0]", /"List" would lose its class/],
   "a Map of a class": [{ t: new Table() }, "value.t", /"Table" would lose its class \(new Map/],
   "a typed array of a class": [[new Bytes(2)], "value[0]", /"Bytes" would lose its class/],

@@ -520,18 +520,13 @@ class CloneWriter {
     if (advice !== undefined) return this.#refusedAt(advice, id);
     const name = classNameOf(object);
     if (name === "Object") return this.#refusedAt("it would lose its prototype", id);
-    const native = nativeAdvice(object);
-    if (native !== undefined) {
-      const reason = `an instance of "${name}" has internal state that can't be copied`;
-      return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id], native);
-    }
     return this.#refused(
       `an instance of "${name}" would lose its class${copyAdvice(object)}`,
       this.#parents[id] ?? -1,
       this.#steps[id],
-      needsCodec(object)
+      nativeAdvice(object) ?? (needsCodec(object)
         ? codecAdvice(object)
-        : `send plain data, or call registerClass(${name}) in the program before it submits the task`,
+        : `send plain data, or call registerClass(${name}) in the program before it submits the task`),
     );
   }
 
