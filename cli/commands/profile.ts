@@ -1,9 +1,10 @@
 /** The `client.ts profile [KEY] ADDRESS` command: samples running tasks, and writes a `.cpuprofile` file. */
 
 import { isPython } from "../../comm/core/handshake.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import { printable } from "../../internal/escape_for_display.ts";
+import { printable, printableLines } from "../../internal/escape_for_display.ts";
 import { files } from "../../internal/files.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { sum } from "../../internal/sum.ts";
@@ -76,7 +77,9 @@ async function requestSamples(command: ParsedCommand, seconds: number): Promise<
   }
   const request = { seconds, key, workers: flags.text["worker"]?.split(",") ?? null };
   using sampling = searchOf({ ...command, timeoutMs: timeoutMs + 1000 * (seconds + SAMPLING_GRACE_SECONDS) });
-  return await call(comm, SCHEDULER_OPERATIONS.profile_tasks, request, sampling.signal);
+  return await call(comm, SCHEDULER_OPERATIONS.profile_tasks, request, sampling.signal).catch((cause) => {
+    throw cause instanceof RpcError ? new Error(printableLines(cause.remote.message), { cause }) : cause;
+  });
 }
 
 /** Returns a table of the functions with the most time of their own. */

@@ -9,6 +9,7 @@ import {
   SchedulerFixture,
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 
 Deno.test("SchedulerState sends a function's body once to a worker, ahead of the first task that names it", () => {
   const fixture = new SchedulerFixture();
@@ -63,4 +64,14 @@ Deno.test("SchedulerState drops what a lost client wanted, and its functions", (
     0,
     1,
   ]);
+});
+
+Deno.test("FunctionBodies labels the tasks that a journal has restored before their functions", () => {
+  const { machine } = new SchedulerFixture().state;
+  const [key, hash] = [`lambda-${"0".repeat(32)}` as Key, "f" as FunctionHash];
+  const group = machine.groups.ofFunction(hash, key);
+  assertEquals(group.label, "lambda");
+  const fact = { id: [hash], value: { body: Uint8Array.of(0x80), labels: [["lambda", "main.ts:12"]] } };
+  machine.extensions.restore(machine, { of: (kind: string) => kind === "function" ? [fact] : [] } as never);
+  assertEquals(group.label, "main.ts:12");
 });
