@@ -49,5 +49,8 @@ function isOnlyHeld(m: SchedulerMachine, job: Job, ts: TaskState): boolean {
 function cancel(m: SchedulerMachine, cs: ClientState, tasks: readonly TaskState[], reason: string): void {
   const keys = tasks.map(({ key }) => key);
   releaseKeys(m, cs, keys);
-  for (const key of keys) m.outbox.cancelKey(cs, key, reason);
+  for (const key of keys) {
+    if (cs.isInternal) cs.refusedKeys.set(key, reason); // for later readers of the dataset, variable or queue
+    else m.outbox.cancelKey(cs, key, reason);
+  }
 }

@@ -74,6 +74,10 @@ Deno.test("cancel_job stops work that has outlived its program, and keeps shared
   assertEquals([fixture.status("etl"), known(fixture)], [["cancelled", { done: 1, cancelled: 2 }], [
     "ready-1",
   ]]);
+  const reader = fixture.connect("reader");
+  fixture.send(reader, { op: "client-desires-keys", keys: ["later-1"] });
+  assertEquals(cancellations(fixture, reader), ["later-1: its job was cancelled by ada"]);
+  assertEquals(fixture.machine.clients.get("fire-and-forget" as ClientId)?.refusedKeys.size, 0);
 });
 
 Deno.test("cancel_job spares the tasks that another job needs, with the tasks that they submit", () => {
