@@ -12,6 +12,7 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { guardDebugger } from "../../internal/v8/debugger_guard.ts";
 import { tryResolveHere } from "../../runtime/modules/import_module.ts";
 import { isUploaded, readText } from "../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
@@ -188,8 +189,12 @@ function exportsOf(url: string): Exports | undefined {
   // `require` can't address a module whose URL has a query, and would load another instance of it.
   if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
   if (!isUploaded(file) && !runtime.may({ name: "read", path: new URL(file) })) return undefined;
-  if (!exportsByFile.has(file)) exportsByFile.set(file, required(file));
-  return exportsByFile.get(file);
+  if (exportsByFile.has(file)) return exportsByFile.get(file);
+  try {
+    return exportsByFile.set(file, required(file)).get(file);
+  } finally {
+    guardDebugger();
+  }
 }
 
 /** A CommonJS module, with the private method that `require` calls once it has the code. */

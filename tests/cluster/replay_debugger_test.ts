@@ -28,7 +28,10 @@ Deno.test("replay stops at a breakpoint in the user's file, with the task's argu
   const socket = new WebSocket(url);
   const closed = once(socket, "close");
   const waiting = new Map<number | string, (value: never) => void>();
-  const next = <Value>(id: number | string) => new Promise<Value>((resolve) => waiting.set(id, resolve));
+  const crashed = program.ended.then(() => Promise.reject(new Error(program.stderr)));
+  crashed.catch(() => {}); // it matters only to a wait
+  const next = <Value>(id: number | string) =>
+    Promise.race([new Promise<Value>((resolve) => waiting.set(id, resolve)), crashed]);
   const sourceMaps = new Map<string, string>();
   socket.onmessage = ({ data }) => {
     const { id, result, method, params } = JSON.parse(data);
