@@ -31,6 +31,16 @@ Deno.test("The golden journals have the current format, and an example of every 
   assertEquals([...FACT_KINDS].filter((kind) => !kinds.has(kind)), [], `Kinds have no example: ${ADVICE}`);
 });
 
+Deno.test("Scheduler keeps the detached job of a golden journal on its worker", async () => {
+  const path = pathOf("schema-1-payload-1-detached.journal");
+  const state = standardState({ validate: true });
+  const facts = decodeRows(path, (await readJournalFile(path)).rows);
+  state.handle([{ op: "open-journal", id: "", facts }], 0);
+  state.validateState();
+  const { features, workersByName } = machineOf(state);
+  assertEquals([features.jobs.find("nightly")?.state, workersByName.named("golden")?.programCount], ["running", 1]);
+});
+
 Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors and output", async () => {
   const path = pathOf("schema-1-payload-1-jobs.journal");
   const state = standardState({ validate: true });

@@ -6,6 +6,7 @@
  */
 
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { readProgram } from "../../../cli/commands/job/upload.ts";
 import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import {
@@ -23,8 +24,9 @@ import {
   workerPlugin,
 } from "../../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
-import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { JournalWriter } from "../../../scheduler/journal/journal_writer.ts";
 import { PAYLOAD_VERSION, SCHEMA_VERSION } from "../../../scheduler/journal/sqlite_format.ts";
 import { openJournalFile } from "../../../scheduler/journal/sqlite_store.ts";
@@ -134,6 +136,14 @@ async function sendRawRequests(client: Client, security: Security): Promise<void
   await pool.call(address, event_set, { name: canonicalKey(["tuple", 1]) as Key });
 }
 
+/** Starts a program that runs until this one exits. */
+async function submitDetachedJob(address: Address, security: Security, folder: Folder): Promise<void> {
+  const program = encodeMsgpack(await readProgram(folder.file("nightly.ts", "setInterval(() => {}, 1000);")));
+  await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
+  const request = { submission: "golden", name: "nightly", program, args: [], env: {}, cwd: "/" };
+  await pool.call(address, SCHEDULER_OPERATIONS.submit_job, request);
+}
+
 async function writeGolden(target: string): Promise<void> {
   using folder = new Folder();
   const journal = `${folder.path}/journal`;
@@ -142,6 +152,7 @@ async function writeGolden(target: string): Promise<void> {
   await Worker.start(scheduler.address, { name: "golden", nthreads: 1, security });
   const client = await Client.connect(scheduler.address, { security });
   await runEarlierJob(scheduler.address, security);
+  await submitDetachedJob(scheduler.address, security, folder);
   await submitJob(client, folder);
   await shareValues(client);
   await sendRawRequests(client, security);
