@@ -14,6 +14,7 @@ import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { guardDebugger } from "../../internal/v8/debugger_guard.ts";
 import { tryResolveHere } from "../../runtime/modules/import_module.ts";
+import { requireLoaded } from "../../runtime/modules/require_loaded.ts";
 import { isUploaded, readText } from "../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
@@ -197,12 +198,6 @@ function exportsOf(url: string): Exports | undefined {
   }
 }
 
-/** A CommonJS module, with the private method that `require` calls once it has the code. */
-interface Compilable {
-  readonly exports: Exports;
-  _compile(code: string, path: string, format: "module"): void;
-}
-
 /**
  * Requires a file. Deno's `require` would compile TypeScript again, and overwrite the entry in its cache that
  * `deno test --coverage` needs. So it is given the code, which it does not use if the module is loaded.
@@ -210,15 +205,9 @@ interface Compilable {
 function required(file: string): Exports {
   const path = fileURLToPath(file);
   const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
-  if (isUploaded(file)) return loadedModule(path, code ?? readText(file) ?? ""); // no disk has it
+  if (isUploaded(file)) return requireLoaded(path, code ?? readText(file) ?? ""); // no disk has it
   if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
-  return loadedModule(process.getBuiltinModule("node:fs").realpathSync(path), code);
-}
-
-function loadedModule(path: string, code: string): Exports {
-  const module = new Module(path) as unknown as Compilable;
-  module._compile(code, path, "module");
-  return module.exports;
+  return requireLoaded(process.getBuiltinModule("node:fs").realpathSync(path), code);
 }
 
 /** Whether a local file was written while this program has been running. */

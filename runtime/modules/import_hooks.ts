@@ -6,7 +6,7 @@
 
 import * as modules from "node:module"; // Bun has no hooks, so a named import would fail there
 
-/** Sets the hooks. Called once. */
+/** Adds hooks, which stay for the life of the thread. */
 export function setImportHooks({ resolve, load }: modules.RegisterHooksOptions): void {
   if (resolve) setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
   // A required file runs during `load`. Its `import()` calls are resolved at once, but loaded later.

@@ -51,6 +51,7 @@ export async function submitJob(
     if ("known" in placement) return placement.known;
     const worker = await firstAble(host, placement.workers, request, signal);
     if (!state.workers.has(worker)) continue;
+    if (!jobAccess.trusts(submitter)) throw cannotStart("its certificate may no longer submit");
     const secret = ids.uuid();
     const access = { proof: proofOf(secret), worker: state.workers.ownerOf(worker), submitter };
     const id = await driver.request({ op: "open_job", submission, name, worker, access }, signal) as

@@ -87,15 +87,15 @@ export class JobAccess {
     return true;
   }
 
-  /**
-   * Returns the running jobs whose submitters may no longer submit. As for connections, expiry is ignored.
-   */
+  /** Whether a certificate may still submit. As for open connections, its expiry is ignored. */
+  trusts(submitter: Submitter | null): boolean {
+    if (this.#context === undefined || submitter === null) return true;
+    const verdict = this.#context.trust.keep(submitter.chain.map((der) => parseCertificate(der)));
+    return !("kind" in verdict) && covers(verdict.grant ?? OF_PROGRAMS, OF_PROGRAMS);
+  }
+
+  /** Returns the running jobs whose submitters may no longer submit. */
   untrusted(): JobId[] {
-    const { trust } = this.#context ?? {};
-    return [...this.#programs].filter(([, { submitter }]) => {
-      if (trust === undefined || submitter === null) return false;
-      const verdict = trust.keep(submitter.chain.map((der) => parseCertificate(der)));
-      return "kind" in verdict || !covers(verdict.grant ?? OF_PROGRAMS, OF_PROGRAMS);
-    }).map(([job]) => job);
+    return [...this.#programs].filter(([, { submitter }]) => !this.trusts(submitter)).map(([job]) => job);
   }
 }

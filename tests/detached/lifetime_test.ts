@@ -1,12 +1,15 @@
 // How the program of a detached job ends, and what it outlives.
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { LocalCluster } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { JobCluster } from "../support/clusters/job_cluster.ts";
-import { isAlive, type TestProcess, untilEnded } from "../support/processes.ts";
+import { Folder } from "../support/files/files.ts";
+import { isAlive, startRole, type TestProcess, untilEnded } from "../support/processes.ts";
 
 const { cancel_job: CANCEL, retire_workers: RETIRE } = SCHEDULER_OPERATIONS;
+const ON_LINUX = { ignore: Deno.build.os !== "linux" };
 const STDOUT = { stream: "stdout" } as const;
 
 /** Has a child, and then blocks its thread, so that it handles no signal or message. */
@@ -33,7 +36,7 @@ async function pidsOf(command: TestProcess): Promise<number[]> {
   return (await command.line(/pids (\d+) (\d+)\n/, STDOUT)).slice(1).map(Number);
 }
 
-Deno.test("The program of a detached job", { ignore: Deno.build.os !== "linux" }, async (t) => {
+Deno.test("The program of a detached job", ON_LINUX, async (t) => {
   await using cluster = await JobCluster.start();
   cluster.write("stubborn.ts", STUBBORN);
   cluster.write("waiting.ts", WAITING);
@@ -132,3 +135,21 @@ Deno.test("The program of a detached job", { ignore: Deno.build.os !== "linux" }
     assertNotMatch(last.stderr, /Worker failed/);
   });
 });
+
+Deno.test(
+  "LocalCluster.scale keeps the worker of a detached job, without TLS or a journal",
+  ON_LINUX,
+  async () => {
+    using folder = new Folder();
+    await using cluster = await LocalCluster.start({ nWorkers: 2, threadsPerWorker: 1, protocol: "tcp" });
+    await using client = await cluster.connectClient();
+    const main = folder.file("main.ts", 'console.log("pids", Deno.pid, 0); setInterval(() => {}, 1000);');
+    const args = ["job", "submit", main, cluster.schedulerAddress, "--wait"];
+    await using command = startRole("dask.ts", args, ["--allow-run"]);
+    const [pid = 0] = await pidsOf(command);
+    await cluster.scale(0);
+    assertEquals([Object.keys(await client.nthreads()).length, isAlive(pid)], [1, true]);
+    await cluster.close();
+    assertEquals(isAlive(pid), false);
+  },
+);

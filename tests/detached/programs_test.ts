@@ -65,6 +65,21 @@ Deno.test("dask job submit", async (t) => {
     assertStringIncludes(owner, "CN=ann");
   });
 
+  await t.step(
+    "shows where an error after a top-level await came from, or why a module can't load",
+    async () => {
+      const source = `${CONNECT}
+      const cause = await client.submit(() => { throw new TypeError("in a task"); }).exception();
+      throw new RangeError("in the program", { cause });`;
+      const { code, stderr } = await run("late.ts", source);
+      assertMatch(stderr, /\) RangeError: in the program\n[^]*late.ts:4:13\n[^]*in a task\n[^]*late.ts:3:/);
+      assertEquals(code, 1);
+      const unlinked = await run("unlinked.ts", 'import { absent } from "lib/fail.ts"; absent();');
+      assertMatch(unlinked.stderr, /does not provide an export named 'absent'/);
+      assertEquals(unlinked.code, 1);
+    },
+  );
+
   await t.step("exits with the program's code, also if that leaves its client open", async () => {
     const source =
       `${CONNECT} client.submit(() => new Promise(() => {})); await client.nthreads(); Deno.exit(7);`;
@@ -76,7 +91,10 @@ Deno.test("dask job submit", async (t) => {
   await t.step("runs functions, modules, Bags, actors and scattered values, with two clients", async () => {
     cluster.write("lib/rates.json", '{ "USD": 2 }');
     cluster.write("lib/half.js", "const by = 2; export const half = (x) => x / by;");
-    cluster.write("lib/named.ts", "export const negate = (x: number) => -x;");
+    cluster.write(
+      "lib/named.ts",
+      `import { currentTask } from "@dask/distributed"; export const negate = (x: number) => -x * currentTask().attempt;`,
+    );
     cluster.write(
       "lib/tasks.ts",
       `import rates from "./rates.json" with { type: "json" };
@@ -202,5 +220,9 @@ Deno.test("dask job submit", async (t) => {
       stderr,
     );
     assertEquals(code, 4);
+    assertMatch(
+      (await cluster.submit(["late.ts", "--wait"])).stderr,
+      /RangeError: in the program\n.*late.ts:4:13/,
+    );
   });
 });

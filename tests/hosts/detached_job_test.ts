@@ -2,6 +2,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { HAS_NAMESPACES, Hosts } from "../support/hosts/hosts.ts";
 
+/** What the package `top` exports on the submitter's host. */
+const TOP = "top 1.0.0,leaf 1.0.0,old 1.0.0,leaf 1.0.0";
+
 const TASKS = `import { currentTask } from "jsr:@dask/distributed/task";
   import top from "top";
   export function load(day: string): string[] {
@@ -64,6 +67,14 @@ Deno.test(
       );
     assertMatch(await submit("").then(() => "accepted", String), /lacks the working directory ".*project"/);
     const id = (await submit(`--cwd ${hosts.disk}/home`)).stdout.trim();
+    laptop.write("npm/package.json", '{ "type": "module", "dependencies": { "top": "^1" } }');
+    laptop.write("npm/main.js", 'import top from "top"; console.log(top.join());');
+    await laptop.run("deno install", "npm");
+    const ofNpm = await laptop.run(
+      "dask job submit main.js --config ../project/client.yaml --cwd / --wait",
+      "npm",
+    );
+    assertEquals(ofNpm.stdout, `${TOP}\n`);
     await laptop.run("ip link set eth0 down");
     Deno.removeSync(laptop.outside("project"), { recursive: true });
 
@@ -79,10 +90,9 @@ Deno.test(
     const read = async (command: string) =>
       (await head.run(`dask job ${command} --config certs/bob.yaml`)).stdout;
     const output = await read("logs nightly");
-    const top = "top 1.0.0,leaf 1.0.0,old 1.0.0,leaf 1.0.0";
     const lines = output.trimEnd().split("\n");
     assertEquals(lines.filter((line) => !line.startsWith("load-")), [
-      `${top} twig 1.0.0,leaf 1.0.0 ${top}`,
+      `${TOP} twig 1.0.0,leaf 1.0.0 ${TOP}`,
       "waiting",
       "8 3",
     ]);
@@ -100,5 +110,17 @@ Deno.test(
     );
     assertEquals([done["load"], done["nested"]], [1, 1]);
     assertMatch(job.owner, /CN=client/);
+
+    // Only this sandboxed worker has the directory. The program may not import from the registry itself.
+    head.write(
+      "data/plain.ts",
+      `import { Client } from "jsr:@dask/distributed";
+    await using client = await Client.connect();
+    console.log(await client.with({ workers: ["box"] }).submit((x: number) => x + 1, 41).result());`,
+    );
+    const sandbox = "--name box --nthreads 1 --executor processes --task-permissions none";
+    await head.start(`dask worker --config certs/worker.yaml ${sandbox}`).line(/Registered to/);
+    const boxed = await head.run("dask job submit plain.ts --config ../home/certs/bob.yaml --wait", "data");
+    assertEquals(boxed.stdout, "42\n");
   },
 );

@@ -38,7 +38,10 @@ Deno.test("Scheduler keeps the detached job of a golden journal on its worker", 
   state.handle([{ op: "open-journal", id: "", facts }], 0);
   state.validateState();
   const { features, workersByName } = machineOf(state);
-  assertEquals([features.jobs.find("nightly")?.state, workersByName.named("golden")?.programCount], ["running", 1]);
+  assertEquals([features.jobs.find("nightly")?.state, workersByName.named("golden")?.programCount], [
+    "running",
+    1,
+  ]);
 });
 
 Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors and output", async () => {

@@ -8,11 +8,12 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { CheckJob, JobLaunch } from "../../protocol/messages/requests/detached_jobs.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import { readEnvironment } from "../../runtime/config/sources.ts";
+import { moduleUrl } from "../../runtime/modules/import_module.ts";
 import { packageModule } from "../../runtime/modules/package_files.ts";
 import { spawnCommand } from "../../runtime/processes/deno_command.ts";
 import { fetchLibraries, needsLibraries } from "../executor/processes/deny_npm.ts";
 import { cacheEntry, denoArguments, denoCommand, ownPermissions } from "../executor/processes/launch.ts";
-import { LOOPBACK } from "./program/channel.ts";
+import { LOOPBACK, PROGRAM } from "./program/channel.ts";
 import type {} from "./program/entry.ts"; // for `deno install`: see `runtime/modules/package_files.ts`
 import type {} from "./program/sandbox_entry.ts";
 
@@ -75,7 +76,12 @@ export async function prepareLaunch(
     const place = `${LOOPBACK}:${port}`;
     const ownPort = excessOf({ net: [place] }, permissions) && place;
     const atStart = withValues(permissions, "net", ownPort === undefined ? [] : [ownPort]);
-    const options = { entry: ENTRY, heapMib, isolatesStorage: sandbox !== undefined };
+    const options = {
+      entry: ENTRY,
+      main: moduleUrl(`import "${PROGRAM}";`),
+      heapMib,
+      isolatesStorage: sandbox !== undefined,
+    };
     return spawnCommand(command, {
       args: denoArguments(options, atStart, { ownPort }),
       cwd,

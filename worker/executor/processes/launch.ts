@@ -93,15 +93,21 @@ export function launch(
   }
 }
 
+/** What a process runs. */
+interface ProcessEntry extends Pick<ProcessOptions, "entry" | "heapMib"> {
+  /** Whether it gets a web storage of its own. */
+  readonly isolatesStorage: boolean;
+  /** A main module, for which `entry` is only a preload. It is not used with a `sandbox_entry`. */
+  readonly main?: string;
+}
+
 /**
  * Returns the arguments with which Deno runs `entry`, or the `sandbox_entry` beside it, with these
  * permissions. The module's one argument is the JSON of `given`, with the {@linkcode StartPermissions} that
  * it must revoke.
  */
 export function denoArguments(
-  { entry, heapMib, isolatesStorage }: Pick<ProcessOptions, "entry" | "heapMib"> & {
-    isolatesStorage: boolean;
-  },
+  { entry, heapMib, isolatesStorage, main }: ProcessEntry,
   permissions: Permissions,
   given: StartPermissions,
 ): string[] {
@@ -118,7 +124,7 @@ export function denoArguments(
     ...isolatesStorage ? [`--location=http://${crypto.randomUUID()}.invalid`] : [],
     ...permissionFlags(permissions, ownHost),
     ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(BAG_FOLDERS)],
-    read === true ? entry : sandboxEntry(entry),
+    ...read !== true ? [sandboxEntry(entry)] : main === undefined ? [entry] : [`--preload=${entry}`, main],
     JSON.stringify({ ...given, ownHost, ownFolder }),
   ];
 }

@@ -11,6 +11,9 @@ import { IpcReader } from "../../executor/processes/ipc_framing.ts";
 /** The address of the channel's listener. */
 export const LOOPBACK = "127.0.0.1";
 
+/** The specifier by which the process's main module imports the program. */
+export const PROGRAM = "job:program";
+
 /** The content of the process's stdin, as JSON. */
 export interface Invitation {
   /** The port on {@linkcode LOOPBACK}. */

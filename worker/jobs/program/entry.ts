@@ -1,6 +1,7 @@
 /**
- * Entry point of the process of a detached job. It gets the program from its worker, and imports it. So the
- * process ends as `deno run` does: when nothing is left to do, at `Deno.exit`, or with an uncaught error.
+ * Prepares the process of a detached job: gets the program from the worker, and makes it importable. Deno
+ * preloads this module, and then runs the program as part of its main module, so that it ends and reports
+ * errors as with `deno run`. Threads have no preloads, so in a sandbox's thread this module imports it.
  */
 
 import { once } from "node:events";
@@ -8,9 +9,7 @@ import { parentPort } from "node:worker_threads";
 import { decodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { registerDetachedProgram } from "../../../runtime/detached_program.ts";
 import type { UploadedProgram } from "../../../runtime/modules/uploaded_program.ts";
-import { importModule } from "../../../runtime/modules/import_module.ts";
 import type { ProxyMessage } from "../../executor/connection_proxy.ts";
-import { importFailure } from "../../executor/guest/modules/module_versions.ts";
 import { hideStorage, hideWorkerGlobals } from "../../executor/guest/program_globals.ts";
 import { ProxiedConnections } from "../../executor/guest/proxied_connections.ts";
 import { type IpcMessage, recordOf } from "../../executor/processes/ipc_framing.ts";
@@ -18,7 +17,7 @@ import { encodeProxyMessage, proxyAnswerFrom } from "../../executor/processes/ip
 import { revokeStartPermissions, type StartPermissions } from "../../executor/processes/start_permissions.ts";
 import { Channel, type Invitation, LOOPBACK, type ProgramStart } from "./channel.ts";
 import { holdLifeline } from "./lifeline.ts";
-import { loadOwnModules, prepareMain, uploadedFiles } from "./modules.ts";
+import { loadOwnModules, prepareMain, runInThread, uploadedFiles } from "./modules.ts";
 
 /** Reads stdin to its end. The program and its children then find it empty. */
 function readInvitation(): Invitation {
@@ -76,8 +75,4 @@ if (services.sandbox) hideStorage();
 const connections = proxyOver(channel, socket);
 registerDetachedProgram({ ...services, ...uploadedFiles(program), open: connections.open.bind(connections) });
 await prepareMain(program, args);
-try {
-  await importModule(program.main);
-} catch (failure) {
-  throw await importFailure(failure);
-}
+if (parentPort !== null) await runInThread(program);

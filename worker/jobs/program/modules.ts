@@ -3,15 +3,19 @@
  * stack traces are as on the submitter's machine. Nothing is written to disk.
  */
 
+import { messageOf } from "../../../internal/errors.ts";
+import { requireLoaded } from "../../../runtime/modules/require_loaded.ts";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { VERSION } from "../../../internal/versions.ts";
 import type { DetachedProgram } from "../../../runtime/detached_program.ts";
 import { OWN_PACKAGE, type UploadedProgram } from "../../../runtime/modules/uploaded_program.ts";
-import { importModule, tryResolveHere } from "../../../runtime/modules/import_module.ts";
+import { setImportHooks } from "../../../runtime/modules/import_hooks.ts";
+import { importModule } from "../../../runtime/modules/import_module.ts";
 import { PACKAGE, packageModule } from "../../../runtime/modules/package_files.ts";
 import { packageName, packageParts } from "../../../runtime/modules/package_versions.ts";
-import { versionedUrl } from "../../executor/guest/modules/module_versions.ts";
+import { importFailure, versionedUrl } from "../../executor/guest/modules/module_versions.ts";
+import { PROGRAM } from "./channel.ts";
 
 /** The entry points of this package whose files are not named like their subpaths. */
 const ENTRY_FILES: Readonly<Record<string, string>> = {
@@ -24,7 +28,9 @@ const ENTRY_FILES: Readonly<Record<string, string>> = {
 function ownModule(target: string): string | undefined {
   if (packageName(target) !== OWN_PACKAGE) return undefined;
   const { path } = packageParts(target);
-  return packageModule(`${ENTRY_FILES[path] ?? path.slice(1)}.ts`);
+  // Only a plain name, because this module is loaded with more permissions than the program has.
+  const file = ENTRY_FILES[path] ?? /^\/(\w+)$/.exec(path)?.[1];
+  return file && packageModule(`${file}.ts`);
 }
 
 /** Loads the entry points of this package that the program imports, which it may not be allowed to read. */
@@ -43,10 +49,11 @@ export function uploadedFiles(
     resolve(name, importer) {
       const names = scopes[importer] ?? {};
       const target = Object.hasOwn(names, name) ? names[name] : undefined;
-      const own = target && ownModule(target);
-      if (target === undefined || !own) return target;
-      if (PACKAGE.protocol === "file:") return tryResolveHere(target) ?? own;
-      return `${OWN_PACKAGE}@${VERSION}${packageParts(target).path}`;
+      const isOwn = target !== undefined && packageName(target) === OWN_PACKAGE;
+      // Pin the release that other workers get from the registry. In a checkout, they have the plain name.
+      return isOwn && PACKAGE.protocol !== "file:"
+        ? `${OWN_PACKAGE}@${VERSION}${packageParts(target).path}`
+        : target;
     },
   };
 }
@@ -66,6 +73,27 @@ export async function prepareMain(program: UploadedProgram, args: readonly strin
     texts: { ...texts, [main]: `import.meta.main = true;${texts[main]?.replace(/^#!/, "//")}` },
     typescript: true,
   });
+  setImportHooks({
+    resolve: (name, context, next) =>
+      name === PROGRAM ? { url: main, shortCircuit: true } : next(name, context),
+  });
+}
+
+/** Runs the main module in a sandbox's thread. If that throws, prints the error, and exits with code 1. */
+export async function runInThread({ main }: UploadedProgram): Promise<void> {
+  try {
+    await importModule(main);
+  } catch (failure) {
+    // After a top-level `await`, Deno rejects `import()` with a copy of the error that lacks its stack. The
+    // error of `require` has that in its message.
+    try {
+      requireLoaded(fileURLToPath(main), "");
+    } catch (described) {
+      Deno.stderr.writeSync(new TextEncoder().encode(`error: ${messageOf(described)}\n`));
+      Deno.exit(1);
+    }
+    throw await importFailure(failure); // the module could not even be loaded
+  }
 }
 
 function mapValues<From, To>(
