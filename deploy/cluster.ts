@@ -128,7 +128,8 @@ export abstract class Cluster implements AsyncDisposable {
    * Starts or retires workers until there are `nWorkers`. Concurrent calls run one after another. Results on
    * retiring workers are moved to the remaining workers, if any. Actors can't be moved: workers with actors
    * are retired last, with a warning. Workers that are restarting don't count and are closed, unless they
-   * were named in the `workers` option. Stops {@linkcode Cluster.adapt}.
+   * were named in the `workers` option. Workers that run detached jobs stay, with a warning. Stops
+   * {@linkcode Cluster.adapt}.
    *
    * If a worker fails to start, the call rejects with the reason, and the workers that did start stay.
    *

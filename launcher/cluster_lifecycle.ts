@@ -285,7 +285,9 @@ export class ClusterLifecycle {
     const withJobs = await this.#control.workersWith("has_jobs", signal);
     const others = staying.filter(({ name }) => !withJobs.has(name));
     if (others.length === 0) {
-      logger.warning(`Not closing the workers that run detached jobs, so the cluster has ${excess} more than wanted`);
+      logger.warning(
+        `Not closing the workers that run detached jobs, so the cluster has ${excess} more than wanted`,
+      );
     }
     return others;
   }

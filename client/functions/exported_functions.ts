@@ -7,7 +7,7 @@
  */
 
 import type { AnyNode } from "acorn";
-import Module, { createRequire } from "node:module";
+import { createRequire } from "node:module";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";

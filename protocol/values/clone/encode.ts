@@ -524,9 +524,10 @@ class CloneWriter {
       `an instance of "${name}" would lose its class${copyAdvice(object)}`,
       this.#parents[id] ?? -1,
       this.#steps[id],
-      nativeAdvice(object) ?? (needsCodec(object)
-        ? codecAdvice(object)
-        : `send plain data, or call registerClass(${name}) in the program before it submits the task`),
+      nativeAdvice(object) ??
+        (needsCodec(object)
+          ? codecAdvice(object)
+          : `send plain data, or call registerClass(${name}) in the program before it submits the task`),
     );
   }
 
