@@ -51,6 +51,8 @@ export interface Runtime {
   readonly isRepl: boolean;
   /** The exit code that the program has set so far; 0 if it has set none. */
   readonly exitCode: number;
+  /** Calls `callback` with the exit code when the process is about to exit, also after an uncaught error. */
+  onExit(callback: (code: number) => void): void;
   /** Exits the process. */
   exit(code: number): never;
   /** Writes all bytes synchronously. */
@@ -111,6 +113,12 @@ const DENO: Runtime = {
   },
   get exitCode() {
     return Deno.exitCode; // also reflects `process.exitCode`
+  },
+  onExit(callback) {
+    globalThis.addEventListener("unload", () => callback(Deno.exitCode));
+    process.on("uncaughtExceptionMonitor", () => { // Deno has no `unload` after an uncaught error
+      if (process.listenerCount("uncaughtException") === 0) callback(1);
+    });
   },
   exit: (code) => Deno.exit(code),
   print(to, bytes) {
@@ -201,6 +209,7 @@ const NODE: Runtime = {
   get exitCode() {
     return Number(process.exitCode ?? 0);
   },
+  onExit: (callback) => void process.on("exit", callback),
   exit: (code) => process.exit(code),
   print(to, bytes) {
     const file = to === "stdout" ? 1 : 2;

@@ -107,6 +107,11 @@ export class Driver {
     return this.#state.discards;
   }
 
+  /** Whether the client has ever held a key. */
+  get hasHadKeys(): boolean {
+    return this.#state.hasHadKeys;
+  }
+
   /** Number of keys that this client holds Futures of. */
   get keyCount(): number {
     return this.#state.keyCount;

@@ -10,6 +10,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import { sharesEventLoop } from "../../comm/core/handshake.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
@@ -26,6 +27,7 @@ import { clientPool } from "../connection/multiplexed_connection_pool.ts";
 import { Reconnector } from "../connection/reconnector.ts";
 import type { FirstConnection } from "../connection/register.ts";
 import { SchedulerClient } from "../connection/scheduler_client.ts";
+import { reportErrorExit } from "../exit/exit_report.ts";
 import { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { WorkerRoutes } from "../fetch/worker_routes.ts";
 import { logLastUnobserved } from "../futures/future.ts";
@@ -201,6 +203,13 @@ export class Session {
     void this.credentials.close();
   }
 
+  /** Whether this client is a program's job, whose record outlives the program and lacks an error code. */
+  #mayFailLater(): boolean {
+    const { comm, isPython } = this.#reconnector.connection;
+    const isRemote = this.platform === systemPlatform && !isPython && !sharesEventLoop(comm.peerInfo);
+    return isRemote && !comm.closed && this.#driver.hasHadKeys && this.exitCode === 0;
+  }
+
   async #close(reason: string): Promise<void> {
     const { lifecycle, fireAndForget, scheduler: { pendingCommits } } = this;
     const reconnector = this.#reconnector;
@@ -214,7 +223,12 @@ export class Session {
     if (lifecycle.failure === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     // Invalidate this client's leases before the graceful close hands its locks to other clients.
     lifecycle.disposeOwned();
+    const mayFailLater = this.#mayFailLater();
     await reconnector.connection.leave(this.exitCode);
+    if (mayFailLater) {
+      const { address: scheduler, clientId: client } = this.scheduler;
+      reportErrorExit({ scheduler, client, context: this.commOptions.context });
+    }
     reconnector.connection.abort();
     await reconnector.reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);

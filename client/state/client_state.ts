@@ -185,6 +185,11 @@ export class ClientState {
     return this.#keys.size;
   }
 
+  /** Whether the client has ever held a key. */
+  get hasHadKeys(): boolean {
+    return this.#keyRefs > 0;
+  }
+
   /** Number of times that unread results were given up. A fetch that spans a change may have stale values. */
   get discards(): number {
     return this.#discards;

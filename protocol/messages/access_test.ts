@@ -113,6 +113,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "get_call": "SA",
     "explain_failure": "SA",
     "cancel_job": "SA",
+    "report_exit": "SA",
     "has_what": "OSA",
     "heartbeat_worker": "w",
     "identity": "OSAw",

@@ -1,6 +1,7 @@
 /** Handlers of the requests that list, show and cancel jobs. */
 
 import type { Refusals } from "../../security/live/refusals.ts";
+import type { Comm } from "../../comm/core/comm.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JobList, JobOutput, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
 import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
@@ -8,13 +9,19 @@ import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Driver } from "../driver/driver.ts";
 import { jobFor } from "../driver/read_only_redaction.ts";
 import type { Job } from "../state/model/job.ts";
-import { checkMayCancel } from "../streams/authorization.ts";
+import { checkMayEndJob } from "../streams/authorization.ts";
 
 /** Returns the handlers by operation. */
 export function jobHandlers(
   driver: Driver,
   refusals: Refusals | undefined,
 ): Handlers<Named<typeof JOB_REQUESTS>> {
+  /** Returns the id of a job that the caller may change. */
+  const ownJob = async (op: string, job: string, comm: Comm, signal: AbortSignal): Promise<string> => {
+    const { id, owner } = await driver.request({ op: "job_owner", job }, signal) as Pick<Job, "id" | "owner">;
+    checkMayEndJob(comm, op, id, owner, refusals);
+    return id;
+  };
   return {
     list_jobs: async (request, _comm, signal) => await driver.request(request, signal) as JobList,
     get_job: async (request, comm, signal) =>
@@ -25,14 +32,14 @@ export function jobHandlers(
       return output;
     },
     cancel_job: async ({ op, job }, comm, signal) => {
-      const { id, owner } = await driver.request({ op: "job_owner", job }, signal) as Pick<
-        Job,
-        "id" | "owner"
-      >;
-      checkMayCancel(comm, id, owner, refusals);
+      const id = await ownJob(op, job, comm, signal);
       const summary = await driver.request({ op, job: id, by: comm.tls?.peer.name ?? "" }, signal);
       await driver.committed(signal);
       return summary as JobSummary;
+    },
+    report_exit: async ({ op, job, code }, comm, signal) => {
+      await driver.request({ op, job: await ownJob(op, job, comm, signal), code }, signal);
+      return null;
     },
   };
 }

@@ -125,12 +125,13 @@ export function checkMayLog(comm: Comm, topics: readonly string[], refusals: Ref
 }
 
 /**
- * Checks that a peer may cancel a job: it is the job's owner, or an administrator.
+ * Checks that a peer may cancel a job, or report its exit code: it is the job's owner, or an administrator.
  *
  * @throws {Error} A `PermissionError`, if it is neither.
  */
-export function checkMayCancel(
+export function checkMayEndJob(
   comm: Comm,
+  op: string,
   id: string,
   owner: JobOwner | null,
   refusals: Refusals | undefined,
@@ -141,7 +142,7 @@ export function checkMayCancel(
   const reason =
     `job ${id} belongs to ${owner === null ? "nobody" : `the certificate "${owner.name}"`}, and ` +
     `the certificate "${peer.name}" needs "administer" access to cancel the jobs of others`;
-  throw refusal(comm, "cancel_job", reason, refusals);
+  throw refusal(comm, op, reason, refusals);
 }
 
 /** Returns the hash of a secret, which the scheduler stores in its place. */

@@ -139,6 +139,8 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
   const waits = `console.log("waits"); await client.event("never").wait();`;
   await using closes = user.script("closes.ts", work);
   await using fails = user.script("fails.ts", `${work} Deno.exitCode = 3;`);
+  await using throws = user.script("throws.ts", `${work} throw new Error("its own");`);
+  await using late = user.script("late.ts", `${work} await client.close(); Deno.exit(4);`);
   await using exits = user.script("exits.ts", `${work} Deno.exit(0);`, { reconnect: 0 });
   await using killed = user.script("killed.ts", work + waits, { name: "twin", reconnect: "100ms" });
   await using cancelled = user.script(
@@ -150,7 +152,9 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
     await endless.result();`,
     { name: "twin" },
   );
-  await Promise.all([closes.ended, fails.ended, exits.ended]);
+  await Promise.all([closes.ended, fails.ended, throws.ended, late.ended, exits.ended]);
+  assertEquals([(await throws.ended).code, (await late.ended).code], [1, 4]);
+  assertMatch(throws.stderr, /Uncaught.*its own/);
   for (const program of [killed, cancelled]) await program.line(/waits/, { stream: "stdout" });
 
   const [ambiguous, unknown, ended] = await Promise.all([
@@ -177,6 +181,8 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
     "closes.ts finished null",
     "exits.ts lost null",
     "fails.ts failed 3",
+    "late.ts failed 4",
+    "throws.ts failed 1",
     "twin cancelled null",
     "twin lost null",
   ]);

@@ -11,6 +11,7 @@ import {
 import {
   checkCount,
   checkName,
+  isInteger,
   isRecord,
   isString,
   optional,
@@ -38,6 +39,12 @@ function countOf(message: RawMessage, field: string, absent: number): number {
 /** Parses the field `job`: an id, the start of one, or a name, which means the newest job of that name. */
 function parseJob(message: RawMessage): { job: string } {
   return { job: checkName(message, "job") };
+}
+
+/** Parses the report of a program that exits with an error after it has closed its client. */
+function parseExit(message: RawMessage): { job: string; code: number } {
+  const { code } = message;
+  return { ...parseJob(message), code: isInteger(code) ? code : refuse(message, "code", "an integer") };
 }
 
 /** Asks for a part of a job's console output. */
@@ -98,4 +105,5 @@ export const JOB_REQUESTS = {
     mayWait: true,
   },
   cancel_job: waiting("cancel_job", parseJob, expecting("a job", isSummary)),
+  report_exit: waiting("report_exit", parseExit, () => null),
 } as const;

@@ -343,6 +343,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     kind(same({ lines: [], next: 0 }), [null, { lines: [] }]),
   ],
   cancel_job: [{ job: NAME }, kind(same(JOB), [null, { id: "1" }])],
+  report_exit: [{ job: NAME, code: kind(same(1), [1.5, "1", null]) }, NOTHING],
   get_error_cause: [{ keys: KEYS }, UNREAD],
   get_runspec: [{ key: KEY }, UNREAD],
   get_story: [{ keys_or_stimuli: KEYS }, STORY],

@@ -21,6 +21,10 @@ export class JobRequests implements Extension {
       const { id, owner } = findJob(m, job);
       return { id, owner };
     },
+    report_exit: (m, { job, code }) => {
+      m.features.jobs.noteLateExitCode(findJob(m, job), code);
+      return null;
+    },
     cancel_job: (m, { job: text, by }) => {
       const job = findJob(m, text);
       if (job.state === "running") cancelJob(m, job, by === "" ? "cancelled" : `cancelled by ${by}`);

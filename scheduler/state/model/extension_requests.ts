@@ -73,7 +73,7 @@ export interface AskSemaphores {
  * `cancel_job`. `by` is the name in the caller's certificate; empty without TLS.
  */
 export type JobRequest =
-  | ReturnType<typeof JOB_REQUESTS["list_jobs" | "get_job" | "get_job_output"]["request"]>
+  | ReturnType<typeof JOB_REQUESTS["list_jobs" | "get_job" | "get_job_output" | "report_exit"]["request"]>
   | { readonly op: "job_owner"; readonly job: string }
   | { readonly op: "cancel_job"; readonly job: string; readonly by: string };
 

@@ -37,6 +37,8 @@ export interface JobHooks {
   attach(job: Job, cs: ClientState): void;
   /** Records the exit code of a program that is not detached. Call it before its client is removed. */
   noteExitCode(cs: ClientState, exitCode: number): void;
+  /** Records the exit code of a program that has closed its client. An error code fails a finished job. */
+  noteLateExitCode(job: Job, exitCode: number): void;
   /** Records the end of a job's program, unless that is known. The job ends when no task of it is pending. */
   close(job: Job, end: ProgramEnd): void;
   /**

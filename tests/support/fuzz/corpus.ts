@@ -343,6 +343,7 @@ function ownMessages(): unknown[] {
     { op: "get_job", job: "unnamed" },
     { op: "get_job_output", job: "unnamed", from: 1, key: "inc-1", last: 2, timeout: 0 },
     { op: "profile_tasks", seconds: 0.001, key: "inc-1", workers: null },
+    { op: "report_exit", job: "unnamed", code: 1 },
     { op: "cancel_job", job: "unnamed" },
     { op: "dashboard", target: "/dashboard/task.json?key=inc-1" },
     { op: "explain", keys: ["inc-1"] },

@@ -85,6 +85,13 @@ export class Jobs implements JobHooks, Feature {
     this.#touch(job);
   }
 
+  noteLateExitCode(job: Job, exitCode: number): void {
+    if (job.isDetached || !job.isClosed || job.exitCode !== null) return;
+    job.exitCode = exitCode;
+    if (job.state === "finished") job.state = finalState(job);
+    this.#touch(job);
+  }
+
   close(job: Job, end: ProgramEnd): void {
     if (job.state !== "running" || job.isClosed) return;
     job.isClosed = true;
