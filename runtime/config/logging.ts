@@ -71,10 +71,8 @@ export function silenceLogs(level: LogLevel): Disposable {
 
 /** A logger for `name`, such as `distributed.scheduler`. */
 export function getLogger(name: string): Logger {
-  const isSilenced = (at: number) => name !== TASK_LOG && floors.some((floor) => at < floor);
   const write = (level: LogLevel) => (text: string, fields?: LogFields): void => {
-    const at = LEVELS.indexOf(level);
-    if (at >= threshold(name) && !isSilenced(at)) writeLine(name, level, text, fields);
+    if (isLogged(name, level)) writeLine(name, level, text, fields);
   };
   return {
     debug: write("debug"),
@@ -82,6 +80,12 @@ export function getLogger(name: string): Logger {
     warning: write("warning"),
     error: write("error"),
   };
+}
+
+/** Whether the logger `name` writes lines of `level`. */
+export function isLogged(name: string, level: LogLevel): boolean {
+  const at = LEVELS.indexOf(level);
+  return at >= threshold(name) && (name === TASK_LOG || floors.every((floor) => at >= floor));
 }
 
 function threshold(name: string): number {
@@ -106,11 +110,15 @@ export function setLogLength(lines: number): void {
 }
 
 /**
- * Returns the latest lines of logger `name` and its children, newest first: at most `most`, or all retained
- * lines if `most` is null.
+ * Returns the latest lines of the loggers `names` and their children, newest first: at most `most`, or all
+ * retained lines if `most` is null.
  */
-export function recentLines(name: string, most: number | null): (readonly [level: string, line: string])[] {
-  const lines = recent.filter(([, line]) => line.slice(TIMESTAMP).startsWith(` - ${name}`));
+export function recentLines(
+  names: string | readonly string[],
+  most: number | null,
+): (readonly [level: string, line: string])[] {
+  const starts = [names].flat().map((name) => ` - ${name}`);
+  const lines = recent.filter(([, line]) => starts.some((start) => line.startsWith(start, TIMESTAMP)));
   return lines.reverse().slice(0, most ?? undefined);
 }
 
