@@ -1199,18 +1199,21 @@ export class Client implements AsyncDisposable {
   }
 
   async #close(cancel: AbortSignal): Promise<void> {
-    if (this.#cluster !== undefined) return await this.#cluster.close(cancel, () => this.#disconnect());
+    // The dashboard closes after the job has ended, so that an open page can show its final state.
+    const closeDashboard = async () => await this.#dashboard?.[Symbol.asyncDispose]();
+    if (this.#cluster !== undefined) {
+      return await this.#cluster.close(cancel, () => this.#disconnect(), closeDashboard);
+    }
     try {
       await finishUnawaited(this.#session, cancel);
       await this.#session.cacheFolders.finish();
     } finally {
-      await this.#disconnect();
+      await this.#disconnect().finally(closeDashboard);
     }
   }
 
   async #disconnect(): Promise<void> {
     await this.#preloads.close();
-    await this.#dashboard?.[Symbol.asyncDispose]();
     this.#noteClosed.dispose();
     await this.#session.close();
     this.#onClosed?.();

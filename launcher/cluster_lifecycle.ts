@@ -414,9 +414,10 @@ export class ClusterLifecycle {
     this.#closed.abort(this.#closedError("continue"));
     this.#adaptive?.stop();
     await this.#scaling.catch(() => {}); // the caller of that operation gets its error
+    // An open page keeps the state that it loads now, which should still have the workers.
+    if (this.#dashboard !== undefined) await this.#dashboard.close();
     // A worker that fails to close must not keep the other workers and the scheduler running.
     const ends = await Promise.allSettled(Array.from(this.#managed.values(), (worker) => worker.close()));
-    await this.#dashboard?.close();
     await this.#credentials?.close();
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();

@@ -61,8 +61,13 @@ export class OwnCluster {
    * stops the cluster. Every step runs, whichever fails; the first error is thrown at the end.
    *
    * @param cancel Ends the waits.
+   * @param beforeStop Called when no task is left, while the cluster still runs.
    */
-  async close(cancel: AbortSignal, closeClients: () => Promise<unknown>): Promise<void> {
+  async close(
+    cancel: AbortSignal,
+    closeClients: () => Promise<unknown>,
+    beforeStop?: () => Promise<unknown>,
+  ): Promise<void> {
     const finish = (session: Session) =>
       finishUnawaited(session, cancel).finally(() => cancel.aborted || session.fireAndForget.confirm());
     const ends = [
@@ -70,6 +75,7 @@ export class OwnCluster {
       // Close the clients now, because the tasks that they have left may occupy all threads.
       ...await Promise.allSettled([closeClients()]),
       ...await Promise.allSettled([cancel.aborted || this.#finishFireAndForget(cancel)]),
+      ...await Promise.allSettled([beforeStop?.()]),
       ...await Promise.allSettled([this.#roles.close()]),
     ];
     for (const end of ends) if (end.status === "rejected") throw end.reason;

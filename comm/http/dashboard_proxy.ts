@@ -9,7 +9,9 @@
  * `Referer` headers.
  */
 
-import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import { markup } from "../../internal/html_template_tags.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { connect } from "../core/connect.ts";
@@ -18,8 +20,13 @@ import { isPython } from "../core/handshake.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import { eventStream, type Updates } from "./event_stream.ts";
 import { HttpListener, type Route, type Routes, text } from "./listener.ts";
+import { PageEnding } from "./page_ending.ts";
 
 const LOOPBACK = "127.0.0.1";
+/** Milliseconds to wait for the scheduler to send the page itself. */
+const PAGE_MS = 5000;
+/** Reloads the notice that replaces the page. A `Refresh` header would not, if the URL has a fragment. */
+const RELOAD_SCRIPT = "setTimeout(() => location.reload(), 2000);";
 /** Number of random bytes in a token. */
 const TOKEN_BYTES = 16;
 
@@ -61,8 +68,9 @@ export class DashboardProxy implements AsyncDisposable {
       return new Response(body, { status, headers: { "content-type": type } });
     };
     await get("/health", signal);
+    const ending = new PageEnding();
     const listener = resources.use(
-      await HttpListener.start(proxyRoutes(get), {
+      await HttpListener.start({ ...proxyRoutes(get), "/ending": ending.route }, {
         address: `${LOOPBACK}:${port}`,
         port,
         what: "the dashboard",
@@ -70,10 +78,11 @@ export class DashboardProxy implements AsyncDisposable {
         commOptions: {},
       }),
     );
+    resources.defer(() => ending.announce()); // runs first
     return new DashboardProxy(listener.urlOf("status", LOOPBACK), resources.move());
   }
 
-  /** Stops listening, and closes all connections. Idempotent. */
+  /** Lets open pages load the final state, then stops listening and closes all connections. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#resources.disposeAsync();
   }
@@ -112,6 +121,15 @@ function proxyRoutes(get: Get): Routes {
   });
   return {
     "/*": forwarded(({ part, query }, signal) => get(`/${part}?${query}`, signal)),
+    "/status": { access: "observe", answer: (_, signal) => pageOrRetry(get, signal) },
+    "/reload.js": {
+      access: "observe",
+      answer: () => new Response(RELOAD_SCRIPT, { headers: { "content-type": "text/javascript" } }),
+    },
+    "/dashboard/profile.json": {
+      ...forwarded(({ query }, signal) => get(`/dashboard/profile.json?${query}`, signal)),
+      method: "POST",
+    },
     "/events": forwarded(({ headers }, signal) =>
       eventStream(headers.get("last-event-id") ?? "", async (position) => {
         const response = await get(`/dashboard/updates.json?${new URLSearchParams({ position })}`, signal);
@@ -120,4 +138,20 @@ function proxyRoutes(get: Get): Routes {
       })
     ),
   };
+}
+
+/** Returns the page; if the scheduler does not send it, a notice that reloads itself. */
+async function pageOrRetry(get: Get, signal: AbortSignal): Promise<Response> {
+  using deadline = new Deadline({ timeout: PAGE_MS, signal }, () => new TimeoutError("It does not answer"));
+  try {
+    return await get("/status", deadline.signal);
+  } catch (error) {
+    const notice = markup`<!doctype html><html lang="en"><meta name="color-scheme" content="light dark">
+      <meta name="viewport" content="width=device-width"><title>Dask</title><script src="reload.js"></script>
+      <p>Waiting for the scheduler, and trying again every few seconds.<p>${messageOf(error)}`;
+    return new Response(notice.text, {
+      status: 502,
+      headers: { "content-type": "text/html; charset=utf-8" },
+    });
+  }
 }

@@ -270,6 +270,7 @@ async function writeResponse(
 
 const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
+  204: "No Content",
   302: "Found",
   400: "Bad Request",
   401: "Unauthorized",

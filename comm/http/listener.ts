@@ -40,6 +40,8 @@ export interface RoutedRequest extends HttpRequest {
   readonly query: URLSearchParams;
   /** The client's access level; `"administer"` if there are no authorization rules. */
   readonly access: ClientAccess;
+  /** The client's TLS session; undefined without TLS. */
+  readonly tls: TlsInfo | undefined;
 }
 
 /**
@@ -208,7 +210,7 @@ export class HttpListener implements AsyncDisposable {
     if (cost > 1) await this.#rateLimiter.acquire(signal, cost - 1);
     try {
       const [access, parameters] = [tls?.peer.grant?.access ?? "administer", new URLSearchParams(query)];
-      return await route.answer({ ...request, part, query: parameters, access }, signal);
+      return await route.answer({ ...request, part, query: parameters, access, tls }, signal);
     } catch (error) {
       logger.warning(`Cannot answer ${method} ${inner}: ${messageOf(error)}`);
       return text(400, messageOf(error));

@@ -17,7 +17,9 @@ export type DashboardOperation = (
   signal: AbortSignal,
 ) => Promise<DashboardReply>;
 
-/** Returns the handler of the operation. `routes` must only read, and their responses must be finite. */
+/**
+ * Returns the handler of the operation. `routes` must change no state, and their responses must be finite.
+ */
 export function dashboardOperation(routes: Routes, clock: Clock): DashboardOperation {
   const rateLimiter = new RequestRateLimiter(clock);
   const respond = async (target: string, tls: TlsInfo | undefined, signal: AbortSignal) => {
@@ -33,6 +35,7 @@ export function dashboardOperation(routes: Routes, clock: Clock): DashboardOpera
       part: "",
       query: new URLSearchParams(query),
       access: route.access,
+      tls,
     }, signal);
   };
   return async (target, tls, signal) => {
