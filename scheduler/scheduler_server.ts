@@ -50,6 +50,7 @@ import { schedulerIdentity } from "./handlers/identity.ts";
 import type { SchedulerDashboard } from "./http/dashboard.ts";
 import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/prometheus.ts";
 import { MonitoringRequests } from "./handlers/monitoring_requests.ts";
+import { profileTasks } from "./handlers/profile_tasks.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
 import { graphValuesThatFit } from "./driver/memory_limits.ts";
@@ -415,7 +416,7 @@ export class SchedulerServer {
       identity: (nWorkers) => this.identity(nWorkers),
       request: (request, signal) => driver.request(request, signal),
       callStacks: (keys, signal) => this.#fanOutRequests.callStacks(keys, signal),
-      workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
+      workerLog: (worker, most, signal) => this.#fanOutRequests.workerLog(worker, most, signal),
       metricsNamespace: metricsNamespace(config),
       whyNotReady: () => this.#whyNotReady(),
       retireWorkers: (chosen) => this.retireWorkers(chosen),
@@ -439,8 +440,12 @@ export class SchedulerServer {
         closing: this.#stopping.signal,
         identity: (nWorkers) => this.identity(nWorkers),
         request: (request, signal) => this.#driver.request(request, signal),
-        workerLog: (worker, signal) => this.#fanOutRequests.workerLog(worker, signal),
+        workerLog: (worker, most, signal) => this.#fanOutRequests.workerLog(worker, most, signal),
         links: () => this.links(),
+        profileTasks: (request, signal) =>
+          profileTasks({ pool: this.#pool, state: this.#state, driver: this.#driver }, request, signal),
+        explainFailure: (key, tls, signal) => this.#debugging.explainFailure(key, tls, signal),
+        refusals: () => this.#credentials.refusals?.latest ?? [],
         whyNotReady: () => this.#whyNotReady(),
       })
     );

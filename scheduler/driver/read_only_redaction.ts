@@ -10,8 +10,13 @@ import { includes } from "../../protocol/messages/types/access_grant.ts";
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 
+/** A connection, or an HTTP request. */
+interface Peer {
+  readonly tls?: Comm["tls"] | undefined;
+}
+
 /** Whether the peer is a read-only client: one without `submit` access. */
-export function isReadOnly({ tls }: Pick<Comm, "tls">): boolean {
+export function isReadOnly({ tls }: Peer): boolean {
   const grant = tls?.peer.grant;
   return grant?.role === "client" && !includes(grant.access, "submit");
 }
@@ -22,7 +27,7 @@ export function runsFor(comm: Comm, runs: readonly TaskRecord[]): readonly TaskR
 }
 
 /** Returns a job's record, without its errors if the peer is read-only. */
-export function jobFor(comm: Pick<Comm, "tls">, job: JobRecord): JobRecord {
+export function jobFor(comm: Peer, job: JobRecord): JobRecord {
   if (!isReadOnly(comm)) return job;
   return { ...job, failures: job.failures.map((failure) => ({ ...failure, error: null })) };
 }

@@ -86,8 +86,8 @@ export class FanOutRequests {
   }
 
   /** Returns the latest lines of a worker's log. */
-  async workerLog(worker: Address, signal: AbortSignal): Promise<unknown> {
-    return (await this.#logs(null, [worker], false, signal))[worker];
+  async workerLog(worker: Address, most: number, signal: AbortSignal): Promise<unknown> {
+    return (await this.#logs(most, [worker], false, signal))[worker];
   }
 
   #logs(

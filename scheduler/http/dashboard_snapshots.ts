@@ -90,6 +90,13 @@ export class DashboardSnapshots {
     return { events: events.join(""), position: `${this.#id}/${count}` };
   }
 
+  /** Takes a snapshot now, and returns all events: the state that a page keeps when its program ends. */
+  async latest(signal: AbortSignal): Promise<Updates> {
+    await this.#sample();
+    this.#nextPresent = -Infinity;
+    return await this.after("", signal);
+  }
+
   async #collectTables(): Promise<string> {
     const { clock, closing } = this.#source;
     const begin = clock.now();
@@ -101,16 +108,20 @@ export class DashboardSnapshots {
 
   async #sampleUntilClosed(): Promise<void> {
     const { clock, closing } = this.#source;
-    while (!closing.aborted) {
-      const takenAt = clock.now();
-      // The state machine answers during the call. Time after it may be spent on other work.
-      const answer = this.#source.request({ op: "picture" }, closing);
-      const costMs = clock.now() - takenAt;
-      this.#keep(await answer, takenAt);
-      this.#sampled.resolve();
-      this.#sampled = Promise.withResolvers();
-      await clock.sleep(Math.max(PAUSE_MS, costMs / SHARE_MAX), closing);
-    }
+    while (!closing.aborted) await clock.sleep(Math.max(PAUSE_MS, await this.#sample() / SHARE_MAX), closing);
+  }
+
+  /** Takes a sample, and returns the milliseconds that it cost. */
+  async #sample(): Promise<number> {
+    const { clock, closing } = this.#source;
+    const takenAt = clock.now();
+    // The state machine answers during the call. Time after it may be spent on other work.
+    const answer = this.#source.request({ op: "picture" }, closing);
+    const costMs = clock.now() - takenAt;
+    this.#keep(await answer, takenAt);
+    this.#sampled.resolve();
+    this.#sampled = Promise.withResolvers();
+    return costMs;
   }
 
   #keep(moment: unknown, takenAt: number): void {

@@ -3,7 +3,7 @@
  * page needs the same access level as the operation that returns the same data.
  */
 
-import { recentLines } from "../../runtime/config/logging.ts";
+import { schedulerLog } from "./scheduler_log.ts";
 import { htmlPage, link, STYLE_ROUTE, table } from "../../comm/http/html.ts";
 import type { Route, RoutedRequest, Routes } from "../../comm/http/listener.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -45,7 +45,7 @@ export interface InfoScheduler {
    */
   callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<unknown>;
   /** Latest lines of a worker's log. */
-  workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
+  workerLog(worker: Address, most: number, signal: AbortSignal): Promise<unknown>;
 }
 
 /** Returns the HTTP routes by path. */
@@ -67,13 +67,13 @@ export function infoRoutes(scheduler: InfoScheduler): Routes {
     "/info/main/exceptions.html": page("submit", () => exceptionsPage(scheduler)),
     "/info/main/logs.html": page(
       "administer",
-      () => logPage("Log", recentLines("distributed.scheduler", ROWS)),
+      () => logPage("Log", schedulerLog(ROWS)),
     ),
     "/info/worker/*.html": page("observe", ofWorker((worker) => workerPage(scheduler, worker))),
     "/info/logs/*.html": page(
       "administer",
       ofWorker(async (worker, signal) =>
-        logPage(`Log of ${worker}`, await scheduler.workerLog(worker, signal))
+        logPage(`Log of ${worker}`, await scheduler.workerLog(worker, ROWS, signal))
       ),
     ),
     "/info/task/*.html": page("observe", (request, signal) => taskPage(scheduler, request, signal)),

@@ -79,13 +79,40 @@ Deno.test("A client's dashboard needs no HTTP port, and has the access level of 
   const link = await client.dashboardLink() ?? "";
   assertMatch(link, LINK);
   assertEquals((await get(new URL("dashboard/tasks.json?text=a%3Fb", link)))[0], 200);
-  for (const [path, level] of [["error", "submit"], ["log", "administer"]]) {
+  for (
+    const [path, level] of [["error", "submit"], ["output", "submit"], ["input", "submit"], [
+      "log",
+      "administer",
+    ], ["refusals", "administer"]]
+  ) {
     const [status, body] = await get(new URL(`dashboard/${path}.json`, link));
     assertEquals(status, 403);
     assertStringIncludes(body, `lacks the access level "${level}"`);
   }
   await client.close();
   await assertRejects(() => fetch(link), TypeError);
+});
+
+Deno.test("DashboardProxy serves a page until that has the final state, and otherwise closes at once", async () => {
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+  const start = () => DashboardProxy.start(scheduler.address, { commOptions: {} });
+  const isQuick = async (closed: Promise<void>) => {
+    const begin = performance.now();
+    await closed;
+    return performance.now() - begin < 1900; // the limit for a page is two seconds
+  };
+  assert(await isQuick((await start()).close()));
+  for (const answers of [true, false]) {
+    await using proxy = await start();
+    const { body } = await fetch(new URL("ending", proxy.link));
+    const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+    const wasQuick = isQuick(proxy.close());
+    for (let text = ""; !text.includes("event: ending");) text += (await reader?.read())?.value;
+    assertEquals((await get(new URL("dashboard/latest.json", proxy.link)))[0], 200);
+    if (answers) await reader?.cancel();
+    assertEquals(await wasQuick, answers);
+    await reader?.cancel().catch(() => {});
+  }
 });
 
 Deno.test("DashboardProxy reports a lost scheduler, and continues with its successor", async () => {

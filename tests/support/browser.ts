@@ -58,6 +58,11 @@ export class TestBrowser implements AsyncDisposable {
     return { page, problems };
   }
 
+  /** Closes all pages. */
+  async closePages(): Promise<void> {
+    await Promise.all(this.#browser.contexts().map((context) => context.close()));
+  }
+
   /** Ends it. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#browser.close();

@@ -2,16 +2,19 @@
  * Types of the cluster snapshots that the scheduler sends to the dashboard page. Lists of similar records are
  * sent as columns, which is more compact and is what the charts need.
  *
+ * To add a view, write a module like `scheduler/http/page/jobs.js`, list it in `page.js`, `page.html` and
+ * `file_names.ts` there, and add its route to `scheduler/http/dashboard_views.ts`.
+ *
  * To add a column to the table of workers, add a field to `ShownWorker`, fill it in
- * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `scheduler/http/page/tables.js`.
+ * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `scheduler/http/page/workers.js`.
  */
 
 import type { Key } from "../types/field_validators.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
-import type { FunctionTotals, JobId, JobSummary } from "./jobs.ts";
+import type { FunctionTotals, JobFailure, JobId, JobLine, JobRecord, JobRun, JobSummary } from "./jobs.ts";
 
 /** A list of rows, stored as one array per field. All arrays have the same length. */
-type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
+export type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
 
 /** A worker, as the page shows it. */
 export interface ShownWorker {
@@ -19,6 +22,8 @@ export interface ShownWorker {
   readonly name: string;
   /** Address of the worker. */
   readonly address: string;
+  /** Id of the worker's process; 0 if it is not known. */
+  readonly pid: number;
   /** Status, such as `"running"`. */
   readonly status: string;
   /** Number of tasks that the worker can run at once. */
@@ -125,7 +130,7 @@ export interface TimeLeft {
 
 /** The statistics of {@linkcode ShownWorker}, summed over all workers. */
 export type ShownTotals =
-  & Omit<ShownWorker, "name" | "address" | "status" | "silence" | "running">
+  & Omit<ShownWorker, "name" | "address" | "pid" | "status" | "silence" | "running">
   & {
     /** Number of workers. */
     readonly workers: number;
@@ -175,6 +180,22 @@ export interface Present {
   readonly workerCount: number;
   /** The workers in order of registration, truncated if there are very many. */
   readonly workers: Columns<ShownWorker>;
+  /** The workers that left last, newest first. */
+  readonly departed: readonly DepartedWorker[];
+}
+
+/** A worker that has left. */
+export interface DepartedWorker {
+  /** Name of the worker. */
+  readonly name: string;
+  /** Address of the worker. */
+  readonly address: string;
+  /** When it left, in seconds since the epoch. */
+  readonly time: number;
+  /** Whether that was a failure. */
+  readonly hasDied: boolean;
+  /** How it left. */
+  readonly reason: string;
 }
 
 /** The dependency graph of the tasks, or of task groups if there are too many tasks. */
@@ -187,40 +208,102 @@ export interface TaskGraph {
   readonly nodeCount: number;
   /** Keys of tasks, or names of groups. */
   readonly keys: readonly string[];
-  /** Task prefix of each node. */
+  /** Name of the function of each node. */
   readonly names: readonly string[];
   /** State of each node, such as `"memory"`. A group has the state of its least advanced task. */
   readonly states: readonly string[];
   /** Number of tasks of each node. */
   readonly counts: readonly number[];
-  /** Number of finished tasks of each node. */
-  readonly done: readonly number[];
+  /** Number of the tasks of each node that still have to run or finish. */
+  readonly pending: readonly number[];
   /** Edges as pairs of node indexes: the dependency, then its dependent. */
   readonly edges: readonly (readonly [number, number])[];
 }
 
-/** Which tasks to list. */
-export interface TaskFilter {
-  /** Substring of the key; empty for any. */
+/** Which tasks to list. An empty text matches any task. */
+export interface TaskSearch {
+  /** Part of the key or of the function's name, in upper or lower case. */
   readonly text: string;
-  /** State; empty for any. */
+  /** State of the task. */
   readonly state: string;
-  /** Address of a worker that runs the task or holds its result; empty for any. */
+  /** Id of a job that counts the task. */
+  readonly job: string;
+  /** Name of the task's function. */
+  readonly function: string;
+  /** Address of a worker that runs the task or holds its result. */
   readonly worker: string;
+  /** Key of a dependent. */
+  readonly neededBy: string;
+  /** Key of a dependency. */
+  readonly needs: string;
+  /** Number of matches to skip. */
+  readonly offset: number;
+  /** Maximum number of rows. */
+  readonly limit: number;
+  /** Whether the caller may read errors. */
+  readonly showsErrors: boolean;
 }
 
-/** The tasks that match a {@linkcode TaskFilter}. */
+/** A row of a {@linkcode TaskList}. */
+export interface ListedTask extends WithKeyText {
+  /** Key of the task. */
+  readonly key: Key;
+  /** Name of its function. */
+  readonly function: string;
+  /** State of the task. */
+  readonly state: string;
+  /** Name of a worker that runs the task, holds its result, or on which it failed; else empty. */
+  readonly worker: string;
+  /** Bytes of the result; -1 if unknown. */
+  readonly nbytes: number;
+  /** First line of the error; empty if there is none, or the caller may not read it. */
+  readonly error: string;
+}
+
+/** A page of the tasks that match a {@linkcode TaskSearch}. */
 export interface TaskList {
-  /** The first matching tasks. */
-  readonly tasks: readonly {
-    readonly key: Key;
-    readonly text: string;
-    readonly state: string;
-    readonly worker: string;
-    readonly nbytes: number;
-  }[];
-  /** Whether the list may be truncated. */
+  /** The tasks of the page. */
+  readonly tasks: readonly ListedTask[];
+  /** Number of matches on all pages. */
+  readonly total: number;
+  /** Whether the search ended before it had seen all tasks. */
   readonly isPart: boolean;
+}
+
+/** Something that names a task. */
+interface WithKeyText {
+  /** The task's key in display form. */
+  readonly text: string;
+}
+
+/** A job's record, for its page. */
+export interface JobPage extends JobRecord {
+  readonly slowest: readonly (JobRun & WithKeyText)[];
+  readonly failures: readonly (JobFailure & WithKeyText)[];
+}
+
+/** The last lines of a job's output. */
+export interface OutputPage {
+  /** The lines, oldest first. `source` is the task's key in display form, or empty for the program. */
+  readonly lines: readonly (JobLine & { readonly source: string })[];
+  /** Number of all lines that the job has written. */
+  readonly total: number;
+}
+
+/** The last lines of a log. */
+export interface LogPage {
+  /** The lines, newest first. */
+  readonly lines: readonly (readonly [level: string, line: string])[];
+  /** Why lines are missing; else empty. */
+  readonly remark: string;
+}
+
+/** The names of all topics, and the events of one. */
+export interface TopicPage {
+  /** The topics, except those with the output of tasks. */
+  readonly topics: readonly string[];
+  /** The last events, newest first. Times are in seconds since the epoch. */
+  readonly events: readonly (readonly [time: number, event: unknown])[];
 }
 
 /** The data for the detail page of one task. */
@@ -231,6 +314,12 @@ export interface TaskPage {
   readonly blockerTexts: readonly string[];
   /** Why the task is in its state. Workers are shown with their names too. */
   readonly explanation: TaskExplanation;
+  /** The running jobs that count the task, or else the job whose record lists it. */
+  readonly jobs: readonly { readonly id: string; readonly name: string }[];
+  /** Where the task last ran, and for how many seconds; null if that is not known. */
+  readonly run: { readonly worker: string; readonly seconds: number | null } | null;
+  /** Whether the task has an error, also if only its job's record knows that. */
+  readonly hasFailed: boolean;
   /** Attributes of the task, named as in Dask. */
   readonly facts: Readonly<Record<string, string | number | boolean | null>>;
   /** Clients that want the result. */

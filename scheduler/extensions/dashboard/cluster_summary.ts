@@ -32,7 +32,7 @@ const REASONS_MAX = 5;
 export function clusterSummary(
   m: SchedulerMachine,
   blocks: TaskStreamBlocks,
-): Present {
+): Omit<Present, "departed"> {
   const activity = Array.from(m.workers.values(), (ws) => {
     const started = startedTasks(m, ws);
     return { ws, started, running: runningTasks(ws, started) };
@@ -118,6 +118,7 @@ export function totalsOf(m: SchedulerMachine): ShownTotals {
 const NO_WORKER: ShownWorker = {
   name: "",
   address: "",
+  pid: 0,
   status: "",
   threads: 0,
   processing: 0,
@@ -153,6 +154,7 @@ function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWork
   return {
     name: ws.name,
     address: ws.address,
+    pid: ws.info.pid ?? 0,
     status: ws.status,
     threads: ws.nthreads,
     processing: ws.processing.size,

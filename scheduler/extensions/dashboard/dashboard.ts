@@ -3,8 +3,12 @@
  * without a dashboard never takes one, and pays one comparison per task.
  */
 
-import { locatedError } from "../functions/source_positions.ts";
-import type { Moment, TaskFilter, TaskList } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import type {
+  DepartedWorker,
+  Moment,
+  Present,
+  TaskPage,
+} from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -15,14 +19,23 @@ import { clusterSummary, totalsOf } from "./cluster_summary.ts";
 import { TaskStreamBlocks } from "./task_stream_blocks.ts";
 import { TimeLeftEstimate } from "./time_left.ts";
 import { taskGraph } from "./task_graph.ts";
-import { resolveKey, taskPage } from "./task_page.ts";
-import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { taskList } from "./task_list.ts";
+import { resolveKey, taskError, taskPage } from "./task_page.ts";
+import { DEPARTURES } from "../../../protocol/messages/monitoring/worker_departure.ts";
+
+/** Maximum number of workers that are listed after they have left. */
+const DEPARTED_MAX = 20;
+/** Minimum seconds of a successful run for which its duration is kept. Small tasks must stay cheap. */
+const NOTED_SECONDS = 0.01;
 
 /** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
   readonly #blocks = new TaskStreamBlocks();
   readonly #timeLeft = new TimeLeftEstimate();
+  /** The last run of each task that failed or was not very short. */
+  readonly #runs = new WeakMap<TaskState, TaskPage["run"]>();
+  /** The workers that left last, newest first. */
+  #departed: readonly DepartedWorker[] = [];
   /** Time of the last sample; undefined before the first. The next one covers the interval since then. */
   #sampledAt: number | undefined;
   #finished = 0;
@@ -37,14 +50,11 @@ export class Dashboard implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     picture: (m) => this.#moment(m),
-    cluster_summary: (m) => clusterSummary(m, this.#blocks),
+    cluster_summary: (m): Present => ({ ...clusterSummary(m, this.#blocks), departed: this.#departed }),
     task_graph: (m) => taskGraph(m, this.#graphItems),
-    task_list: (m, { filter }) => taskList(m, filter),
-    task_page: (m, { key }) => taskPage(m, resolveKey(m, key)),
-    task_error: (m, { key }) => {
-      const failure = m.tasks.get(resolveKey(m, key))?.failure ?? null;
-      return failure === null ? null : locatedError(m, failure);
-    },
+    task_list: (m, { search }) => taskList(m, search),
+    task_page: (m, { key }) => taskPage(m, resolveKey(m, key), this.#runs),
+    task_error: (m, { key }) => taskError(m, resolveKey(m, key)),
   };
 
   /** Records a task's last run. */
@@ -58,7 +68,10 @@ export class Dashboard implements Extension {
     const hasFailed = message.op !== "task-finished";
     const steps = message.startstops;
     const run = steps.findLast(isComputation);
-    this.#blocks.add(ws, ts.group.name, hasFailed, run, steps, m.now);
+    this.#blocks.add(ws, ts.group.label, hasFailed, run, steps, m.now);
+    const seconds = run === undefined ? null : run.stop - run.start;
+    if (hasFailed || (seconds ?? 0) >= NOTED_SECONDS) this.#runs.set(ts, { worker: ws.name, seconds });
+    else if (ts.failures > 0) this.#runs.delete(ts);
     if (hasFailed) this.#failed++;
     else this.#finished++;
     if (run !== undefined) this.#timeLeft.addRun(run.stop - run.start);
@@ -69,8 +82,14 @@ export class Dashboard implements Extension {
     this.taskRan(m, ts, ws, message);
   }
 
-  /** Removes the worker's lanes from the task stream chart. */
-  workerLeft(_m: SchedulerMachine, ws: WorkerState): void {
+  /** Records how a worker left, and removes its lanes from the task stream chart. */
+  workerLeft(m: SchedulerMachine, ws: WorkerState): void {
+    const latest = { name: ws.name, address: ws.address, time: m.now, ...DEPARTURES[ws.departure] };
+    const all = this.#departed = [latest, ...this.#departed];
+    // Drop an ordinary departure first, so that a shrinking cluster does not hide a death.
+    if (all.length > DEPARTED_MAX) {
+      this.#departed = all.toSpliced(all.findLastIndex((one) => !one.hasDied), 1);
+    }
     this.#blocks.remove(ws);
   }
 
@@ -98,46 +117,4 @@ export class Dashboard implements Extension {
 
 function isComputation(step: StartStop): boolean { // hot: per task
   return step.action === "compute" && isPlausible(step);
-}
-
-/** Maximum number of search results. */
-const FOUND_MAX = 100;
-/** Maximum number of keys that a search scans, so that it does not block the scheduler. */
-const SCANNED_MAX = 100_000;
-
-/** Returns the first tasks that match a filter. */
-function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilter): TaskList {
-  const matches = (ts: TaskState) => state === "" || ts.stateName === state;
-  const named = worker === "" ? m.tasks.get(resolveKey(m, text as Key)) : undefined;
-  const found = new Set(named !== undefined && matches(named) ? [named] : []);
-  let scanned = 0;
-  for (const tasks of candidates(m, worker)) {
-    for (const ts of tasks) {
-      // Tasks in other states don't count towards `SCANNED_MAX`, so that a search for a rare state, such as
-      // `erred`, reaches the end of the list.
-      if (!matches(ts)) continue;
-      if (found.size === FOUND_MAX || scanned++ === SCANNED_MAX) {
-        return { tasks: Array.from(found, row), isPart: true };
-      }
-      if (keyText(ts.key).includes(text)) found.add(ts);
-    }
-  }
-  return { tasks: Array.from(found, row), isPart: false };
-}
-
-function candidates(m: SchedulerMachine, worker: string): Iterable<TaskState>[] {
-  if (worker === "") return [m.tasks.values()];
-  const ws = m.workers.get(worker as Address);
-  return ws === undefined ? [] : [ws.processing, ws.hasWhat];
-}
-
-function row(ts: TaskState): TaskList["tasks"][number] {
-  const [holder] = ts.whoHas;
-  return {
-    key: ts.key,
-    text: keyText(ts.key),
-    state: ts.stateName,
-    worker: (ts.processingOn ?? holder)?.name ?? "",
-    nbytes: ts.nbytes,
-  };
 }

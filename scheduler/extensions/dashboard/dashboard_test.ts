@@ -1,12 +1,12 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type {
   Moment,
   Present,
-  TaskFilter,
   TaskGraph,
   TaskList,
   TaskPage,
+  TaskSearch,
 } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
@@ -40,6 +40,12 @@ function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false,
   const stop = fixture.now + ahead;
   const startstops = [{ action: "compute", start: stop - seconds, stop }] as const;
   fixture.handle({ op: "worker-messages", worker: A, messages: [{ ...message, startstops } as never] });
+}
+
+function search(fixture: ExtensionFixture, given: Partial<TaskSearch>): TaskList {
+  const any = { text: "", state: "", job: "", function: "", worker: "", neededBy: "", needs: "" };
+  const search = { ...any, offset: 0, limit: 100, showsErrors: true, ...given };
+  return fixture.askItself({ op: "task_list", search }) as TaskList;
 }
 
 Deno.test("Dashboard records the runs since the last snapshot, from the first snapshot on", () => {
@@ -91,6 +97,8 @@ Deno.test("Dashboard reports the current state of workers and tasks", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["load-1"], ["load-2"], ["sum-1", ["load-1", "load-2"]]);
   end(fixture, "load-1");
+  const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
+  fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "load-2": 0.1 } });
   const { present, moment: { totals } } = picture(fixture);
   const { functions, workers } = present;
   assertEquals([present.tasks, present.clients, functions.name], [3, 2, ["load", "sum"]]);
@@ -102,7 +110,7 @@ Deno.test("Dashboard reports the current state of workers and tasks", () => {
 Deno.test("Dashboard marks and counts a failed attempt that is retried, however short it is", () => {
   const fixture = new ExtensionFixture();
   picture(fixture);
-  const graph = updateGraph([["get-1", [], "get"], ["get-2", [], "get"]], { workers: [A], retries: 1 });
+  const graph = namedGraph([["get-1"], ["get-2"]], { workers: [A], retries: 1 });
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
   for (const [key, fails] of [["get-1", false], ["get-2", true], ["get-2", false]] as const) {
     fixture.now += 0.0002;
@@ -218,11 +226,13 @@ Deno.test("Dashboard finds tasks, and has a page for each", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["load-1"], ["load-2"], ["sum-1", ["load-1", "load-2"]]);
   end(fixture, "load-1");
-  const find = (filter: Partial<TaskFilter>) => {
-    const all = { text: "", state: "", worker: "", ...filter };
-    const { tasks } = fixture.askItself({ op: "task_list", filter: all }) as TaskList;
-    return tasks.map(({ key }) => key).join(" ");
-  };
+  const find = (given: Partial<TaskSearch>) => search(fixture, given).tasks.map(({ key }) => key).join(" ");
+  assertEquals([find({ text: "SUM" }), find({ offset: 1, limit: 1 }), find({ job: "none" })], [
+    "sum-1",
+    "load-2",
+    "",
+  ]);
+  assertEquals([find({ neededBy: "sum-1" }), find({ needs: "load-1" })], ["load-1 load-2", "sum-1"]);
   assertEquals([find({}), find({ text: "load" }), find({ state: "waiting" })], [
     "load-1 load-2 sum-1",
     "load-1 load-2",
@@ -250,12 +260,57 @@ Deno.test("Dashboard finds tasks, and has a page for each", () => {
   assertEquals([unknown.explanation.state, unknown.story], [null, []]);
 });
 
+Deno.test("Dashboard shows a failure before and after its task is forgotten, and the error only if allowed", () => {
+  const fixture = new ExtensionFixture();
+  picture(fixture);
+  submit(fixture, ["load-1"]);
+  end(fixture, "load-1", 6, true);
+  const key = "load-1" as Key;
+  for (const state of ["erred", null]) {
+    const rows = (showsErrors: boolean) =>
+      search(fixture, { state: "erred", showsErrors }).tasks.map(({ key, worker, error }) => {
+        return [key, worker, error.split(":")[0]];
+      });
+    assertEquals([rows(true), rows(false)], [[[key, A, "Error"]], [[key, A, ""]]]);
+    const { explanation, hasFailed, run, jobs } = fixture.askItself({ op: "task_page", key }) as TaskPage;
+    assertEquals([explanation.state, hasFailed, run, jobs.length], [
+      state,
+      true,
+      { worker: A, seconds: 6 },
+      1,
+    ]);
+    fixture.handle({
+      op: "client-messages",
+      client: ALICE,
+      messages: [{ op: "client-releases-keys", keys: [key] }],
+    });
+  }
+  assertMatch(fixture.askItself({ op: "task_error", key }) as string, /^Error: /);
+});
+
+Deno.test("Dashboard lists the workers that left, and keeps a death among many ordinary departures", () => {
+  const fixture = new ExtensionFixture();
+  fixture.handle({ op: "remove-worker", worker: A, stimulusId: "s" });
+  for (let port = 1; port <= 30; port++) {
+    const worker = `tls://10.0.0.9:${port}` as Address;
+    fixture.addWorker(worker);
+    fixture.handle({ op: "remove-worker", worker, expected: true, stimulusId: "s" });
+  }
+  const { departed } = picture(fixture).present;
+  assertEquals([departed.length, departed[0]?.address, departed[0]?.reason], [
+    20,
+    "tls://10.0.0.9:30",
+    "it was closed",
+  ]);
+  assertEquals(departed.filter(({ hasDied }) => hasDied).map(({ address }) => address), [A]);
+});
+
 Deno.test("Dashboard draws the graph of tasks, or of their groups if there are too many", () => {
   const fixture = new ExtensionFixture({ validate: false });
   submit(fixture, ["load-1"], ["sum-1", ["load-1"]]);
   const graph = () => fixture.askItself({ op: "task_graph" }) as TaskGraph;
   assertEquals([graph().nodes, graph().keys, graph().edges], ["tasks", ["load-1", "sum-1"], [[0, 1]]]);
-  assertEquals(graph().done, [0, 0]);
+  assertEquals(graph().pending, [1, 1]);
   end(fixture, "load-1");
   submit(fixture, ...Array.from({ length: 5000 }, (_, i) => [`more-${i}`] as const));
   end(fixture, "more-0");
@@ -265,10 +320,10 @@ Deno.test("Dashboard draws the graph of tasks, or of their groups if there are t
   assertEquals(nodesOf(), "tasks");
   submit(larger, ["load-2"]);
   assertEquals(nodesOf(), "groups", "the configuration allows one task");
-  const { nodes, total, keys, counts, done } = graph();
+  const { nodes, total, keys, counts, pending } = graph();
   assertEquals([nodes, total], ["groups", 5002]);
   assertEquals(Object.fromEntries(keys.map((key, i) => [key, counts[i]])), { load: 1, sum: 1, more: 5000 });
-  assertEquals(Object.fromEntries(keys.map((key, i) => [key, done[i]])), { load: 1, sum: 0, more: 1 });
+  assertEquals(Object.fromEntries(keys.map((key, i) => [key, pending[i]])), { load: 0, sum: 1, more: 4999 });
 });
 
 Deno.test("Dashboard finds the page of a tuple key by its label in the graph", () => {
@@ -291,8 +346,7 @@ Deno.test("Dashboard finds a task by state beyond the limit on scanned keys", ()
     fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
   }
   const find = (text: string, state: string) => {
-    const filter = { text, state, worker: "" };
-    const { tasks, isPart } = fixture.askItself({ op: "task_list", filter }) as TaskList;
+    const { tasks, isPart } = search(fixture, { text, state });
     return [tasks.map(({ key }) => key), isPart];
   };
   assertEquals([find("", "waiting"), find("", "erred")], [[["sum"], false], [[], false]]);

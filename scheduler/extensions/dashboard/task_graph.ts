@@ -13,15 +13,11 @@ const EDGES_MAX = 20_000;
 /** Maximum number of task groups in the graph. */
 const GROUPS_MAX = 500;
 
+/** The states of tasks that still have to run or finish. A released task may never have run. */
+const PENDING: readonly State[] = [State.PROCESSING, State.QUEUED, State.NO_WORKER, State.WAITING];
+
 /** A group is shown in the first of these states that any of its tasks is in. */
-const STATE_PRECEDENCE: readonly State[] = [
-  State.ERRED,
-  State.PROCESSING,
-  State.QUEUED,
-  State.NO_WORKER,
-  State.WAITING,
-  State.MEMORY,
-];
+const STATE_PRECEDENCE: readonly State[] = [State.ERRED, ...PENDING, State.MEMORY];
 
 /** Returns the graph of tasks, or of task groups if there are more than `items` tasks. */
 export function taskGraph(m: SchedulerMachine, items: number): TaskGraph {
@@ -35,10 +31,10 @@ function graphOfTasks(m: SchedulerMachine): TaskGraph {
     total: tasks.length,
     nodeCount: tasks.length,
     keys: tasks.map(({ key }) => keyText(key)),
-    names: tasks.map(({ group }) => group.name),
+    names: tasks.map(({ group }) => group.label),
     states: tasks.map((ts) => ts.stateName),
     counts: tasks.map(() => 1),
-    done: tasks.map(({ state }) => Number(state === State.MEMORY || state === State.RELEASED)),
+    pending: tasks.map(({ state }) => Number(PENDING.includes(state))),
     edges: edges(tasks, ({ dependencies }) => dependencies),
   };
 }
@@ -50,10 +46,12 @@ function graphOfGroups(m: SchedulerMachine): TaskGraph {
     total: m.tasks.size,
     nodeCount: m.groups.size,
     keys: groups.map(({ groupName }) => groupName),
-    names: groups.map(({ name }) => name),
+    names: groups.map(({ label }) => label),
     states: groups.map(stateOf),
     counts: groups.map(({ taskCount }) => taskCount),
-    done: groups.map(({ counts }) => (counts[State.MEMORY] ?? 0) + (counts[State.RELEASED] ?? 0)),
+    pending: groups.map(({ counts }) =>
+      PENDING.reduce((sum: number, state) => sum + (counts[state] ?? 0), 0)
+    ),
     edges: edges(groups, ({ dependencies }) => dependencies),
   };
 }

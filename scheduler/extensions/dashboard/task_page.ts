@@ -1,5 +1,5 @@
 /**
- * Collects the details of one task for the dashboard. The task's error is left out, because it can reveal the
+ * Collects the details of one task for the dashboard. The task's error is separate, because it can reveal the
  * task's arguments.
  */
 
@@ -10,6 +10,11 @@ import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
+import type { JobFailure, JobRun } from "../../../protocol/messages/monitoring/jobs.ts";
+import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
+import { jobsOf } from "../../state/features/jobs/task_counts.ts";
+import type { Job } from "../../state/model/job.ts";
+import { locatedError } from "../functions/source_positions.ts";
 import { explain } from "../introspection/explain.ts";
 
 /** Maximum number of dependencies, and of dependents, that are listed. */
@@ -26,15 +31,45 @@ export function resolveKey(m: SchedulerMachine, written: Key): Key {
   return (keysFromUserInput(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
 }
 
-/** Describes a task. */
-export function taskPage(m: SchedulerMachine, key: Key): TaskPage {
+/** Returns a task's error, or the text that its job's record has of it; null if there is none. */
+export function taskError(m: SchedulerMachine, key: Key): RemoteErrorInfo | string | null {
   const ts = m.tasks.get(key);
+  if (ts === undefined) return recordOf(m, key)?.failure?.error ?? null;
+  return ts.failure === null ? null : locatedError(m, ts.failure);
+}
+
+/** Returns the newest job whose record lists a task, with what it says of the task. */
+function recordOf(
+  m: SchedulerMachine,
+  key: Key,
+): { job: Job; failure: JobFailure | undefined; run: JobRun | undefined } | undefined {
+  for (const job of [...m.features.jobs.values()].reverse()) {
+    const failure = job.failures.find((one) => one.key === key);
+    const run = job.slowest.find((one) => one.key === key);
+    if (failure !== undefined || run !== undefined) return { job, failure, run };
+  }
+  return undefined;
+}
+
+/** Describes a task. `runs` has the last runs of known tasks. */
+export function taskPage(m: SchedulerMachine, key: Key, runs: WeakMap<TaskState, TaskPage["run"]>): TaskPage {
+  const ts = m.tasks.get(key);
+  const running = ts === undefined ? [] : jobsOf(ts);
+  let record = recordOf(m, key);
+  // An earlier job may have had another task with this key.
+  if (record !== undefined && running.length > 0 && !running.includes(record.job)) record = undefined;
+  const listed = record?.failure ?? record?.run;
+  const recordedRun = listed && { worker: listed.worker, seconds: record?.run?.seconds ?? null };
+  const jobs = running.length > 0 || record === undefined ? running : [record.job];
   const [explanation = { key, state: null, reason: "", blockers: [], workers: {} }] = explain(m, [key]);
   return {
     text: keyText(key),
     explanation: { ...explanation, workers: byLabel(m, explanation.workers) },
     blockerTexts: explanation.blockers.map(({ key }) => keyText(key)),
-    facts: ts === undefined ? {} : detailsOf(ts),
+    jobs: jobs.slice(0, PEERS_MAX).map(({ id, name }) => ({ id, name })),
+    run: (ts && runs.get(ts)) ?? recordedRun ?? null,
+    hasFailed: ts === undefined ? record?.failure !== undefined : ts.failure !== null,
+    facts: ts === undefined ? { function: listed?.function ?? null } : detailsOf(ts),
     clients: Array.from(ts?.whoWants.values().take(PEERS_MAX) ?? [], ({ id }) => id),
     holders: Array.from(ts?.whoHas.values().take(PEERS_MAX) ?? [], ({ label }) => label),
     dependencies: ts === undefined ? NO_TASKS : related(ts.dependencies),
@@ -55,14 +90,16 @@ function byLabel(m: SchedulerMachine, workers: TaskExplanation["workers"]): Reco
 
 function detailsOf(ts: TaskState): TaskPage["facts"] {
   return {
-    prefix: ts.group.name,
+    function: ts.group.label,
     nbytes: ts.nbytes < 0 ? null : ts.nbytes,
     processing_on: ts.processingOn?.label ?? null,
     priority: ts.priority.join(", "),
     retries: ts.retries,
     failures: ts.failures,
     suspicious: ts.suspicious,
-    exception_blame: ts.failure === null ? null : keyText(ts.failure.culprit),
+    exception_blame: ts.failure === null || ts.failure.culprit === ts.key
+      ? null
+      : keyText(ts.failure.culprit),
     worker_restrictions: ts.restrictions?.slice(0, PEERS_MAX).map(keyText).join(", ") ?? null,
     resource_restrictions: ts.resources === null ? null : JSON.stringify(ts.resources),
     actor: ts.isActor,

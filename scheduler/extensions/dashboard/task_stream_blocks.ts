@@ -158,7 +158,7 @@ export class TaskStreamBlocks {
       const lane = bestFit(unused, now - seconds - lag) ?? firstFree(unused);
       if (lane === undefined) return [];
       unused.delete(lane);
-      return [{ lane: lane.label, name: ts.group.name, length: milliseconds(seconds) }];
+      return [{ lane: lane.label, name: ts.group.label, length: milliseconds(seconds) }];
     });
   }
 

@@ -168,55 +168,580 @@ export class Columns {
 }
 `;
 
-/** Content of `graph.js`. */
-export const GRAPH_JS: string = `/** The graph view: draws tasks as nodes, each to the right of its dependencies. */
+/** Content of `connection.js`. */
+export const CONNECTION_JS: string = `/** Receives the scheduler's stream of events, and shows in the header whether they still arrive. */
 
-import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
+import { clockTime, select, setText } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskGraph} TaskGraph */
+/** Milliseconds before the page reconnects after the event stream was closed. */
+const RECONNECT_MS = 3000;
+/** Milliseconds by which a sample may be late before the scheduler counts as not answering. */
+const LATE_MS = 4000;
 
-const canvas = /** @type {HTMLCanvasElement} */ (select("#graph canvas"));
-const note = select("#graph .note");
+const [status, notice] = [select("#status"), select("#notice")];
 
-/** @type {TaskGraph | undefined} */
-let graph;
-/** @type {(readonly [x: number, y: number])[]} */
-let positions = [];
-let radius = 0;
-let text = "";
+/** The stream of events. */
+export class Connection {
+  #handlers;
+  #stream = /** @type {EventSource | undefined} */ (undefined);
+  #watchdog = /** @type {ReturnType<typeof setTimeout> | undefined} */ (undefined);
+  /** When the last sample arrived, in seconds since the epoch; 0 before the first. */
+  #answeredAt = 0;
+  #hasEnded = false;
 
-/** Fetches the graph and draws it. */
-export async function showGraph() {
-  graph = /** @type {TaskGraph} */ (await fetchJson("graph"));
-  const { nodes, total, nodeCount, keys, edges } = graph;
-  const part = keys.length < nodeCount ? \`the first \${number(keys.length)} of \` : "";
-  positions = layOut(keys.length, edges);
-  text = total === 0
-    ? "No tasks. They appear as soon as a client submits some"
-    : nodes === "tasks"
-    ? \`\${counted(total, "task")}. Filled: done. Ringed: running. Empty: pending. Red: failed\`
-    : \`\${number(total)} tasks are too many to draw. Showing \${part}their \${counted(nodeCount, "group")}, \` +
-      "filled by the share of finished tasks. Ringed: some are running. Red: some failed";
-  setText(note, text);
-  canvas.setAttribute("aria-label", text);
-  draw();
+  /** @param {Readonly<Record<string, (data: never) => void>>} handlers By the name of the event. */
+  constructor(handlers) {
+    this.#handlers = handlers;
+    document.addEventListener("visibilitychange", () => this.#listenIfNeeded());
+    this.#listenIfNeeded();
+  }
+
+  /**
+   * Closes the stream for good, because the program that serves the page has ended.
+   *
+   * @param {import("./ending.js").FinalState} state
+   */
+  finish({ time, events }) {
+    this.#hasEnded = true;
+    this.#close();
+    for (const [, name = "", data = ""] of events.matchAll(/^event: (\\w+)\\ndata: ([^\\n]*)/gm)) {
+      this.#handlers[name]?.(/** @type {never} */ (JSON.parse(data)));
+    }
+    const ended = \`The program that served this page ended at \${clockTime(time)}.\`;
+    if (events === "") show("lost", "Program ended", \`\${ended} Its final state could not be loaded.\`);
+    else {show(
+        "ended",
+        "Program ended",
+        \`\${ended} This is its final state, until you reload or close the page.\`,
+      );}
+  }
+
+  /**
+   * Opens or closes the event stream. A browser allows six connections per host, and the stream occupies one.
+   * So a hidden tab closes it. The scheduler sends the missed samples when the tab is shown again.
+   */
+  #listenIfNeeded() {
+    const isOpen = this.#stream !== undefined && this.#stream.readyState !== EventSource.CLOSED;
+    if (this.#hasEnded || (isOpen && !document.hidden)) return;
+    if (this.#stream === undefined || document.hidden) show("connecting", "Connecting …");
+    if (document.hidden) this.#close();
+    else this.#listen();
+  }
+
+  #close() {
+    clearTimeout(this.#watchdog);
+    this.#stream?.close();
+    this.#stream = undefined;
+  }
+
+  #listen() {
+    const stream = this.#stream = new EventSource("events");
+    this.#expectSample(1);
+    for (const [name, handler] of Object.entries(this.#handlers)) {
+      stream.addEventListener(name, ({ data }) => {
+        const parsed = JSON.parse(data);
+        handler(/** @type {never} */ (parsed));
+        if (name !== "moment") return;
+        this.#answeredAt = Date.now() / 1000;
+        this.#expectSample(parsed.seconds);
+        show("live", "Live");
+      });
+    }
+    stream.addEventListener("error", async () => {
+      // Browsers reconnect automatically, but not all of them after every kind of error.
+      if (stream.readyState === EventSource.CLOSED) setTimeout(() => this.#listenIfNeeded(), RECONNECT_MS);
+      const reason = await whyClosed();
+      if (stream !== this.#stream || stream.readyState === EventSource.OPEN) return;
+      if (reason === undefined) return show("connecting", "Connecting …");
+      clearTimeout(this.#watchdog);
+      this.#showLost(reason);
+    });
+  }
+
+  /**
+   * A frozen scheduler, or a lost network, leaves the stream open: only the lack of samples reveals it.
+   *
+   * @param {number} seconds The interval of the last sample. It is longer in very large clusters.
+   */
+  #expectSample(seconds) {
+    clearTimeout(this.#watchdog);
+    const reason = "The scheduler is frozen or overloaded, or the network is down";
+    this.#watchdog = setTimeout(() => this.#showLost(reason), 1000 * Math.min(seconds, 10) + LATE_MS);
+  }
+
+  /** @param {string} reason */
+  #showLost(reason) {
+    if (this.#answeredAt === 0) return show("lost", "No answer", \`\${reason}.\`);
+    const since = clockTime(this.#answeredAt);
+    show("lost", \`No answer since \${since}\`, \`\${reason}. What you see is out of date.\`);
+  }
 }
 
 /**
- * Lays out the graph, with coordinates from 0 to 1. A node's column is its longest path from a root, and its
- * row is near the mean row of its dependencies.
+ * @param {"connecting" | "live" | "lost" | "ended"} state
+ * @param {string} short For the header.
+ * @param {string} [long] For the banner.
+ */
+function show(state, short, long = "") {
+  document.body.className = state;
+  setText(status, short);
+  setText(notice, long);
+}
+
+/** Returns why the stream failed; undefined if the scheduler answers. */
+async function whyClosed() {
+  try {
+    const response = await fetch("health", { signal: AbortSignal.timeout(LATE_MS) });
+    if (response.ok) return undefined;
+    const text = (await response.text()).trim();
+    return response.status === 502 ? \`The scheduler can't be reached: \${text}\` : \`Refused: \${text}\`;
+  } catch {
+    return location.protocol === "https:"
+      ? "The scheduler is gone, or no longer accepts the certificate"
+      : "The process that served this page is gone";
+  }
+}
+`;
+
+/** Content of `connections.js`. */
+export const CONNECTIONS_JS: string = `/** The view Connections: the certificates of the connected peers, and the peers that were refused. */
+
+import { required } from "./requests.js";
+import { target } from "./route.js";
+import { createElement, dateTime, number } from "./tools.js";
+import { note, pageOf, pager, panel, table } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").ConnectionInfo} ConnectionInfo */
+/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").RefusedPeer} RefusedPeer */
+/** @typedef {{ security: SecurityFacts | null, links: ConnectionInfo[] }} Connections */
+/**
+ * @template Value
+ * @typedef {import("./requests.js").Reply<Value>} Reply
+ */
+
+const NO_TLS =
+  "TLS is off: connections are unencrypted, and anyone who can reach the port can use the cluster";
+
+/** @type {Readonly<Record<keyof SecurityFacts["refused"], string>>} */
+const REFUSAL_KINDS = {
+  handshake: "in the TLS handshake",
+  revoked: "with a revoked certificate",
+  unauthorized: "with an unauthorized certificate",
+  operation: "for a request beyond their rights",
+  ended: "no longer trusted",
+  kept_out: "by rate limits",
+};
+
+/** @type {import("./router.js").View<[Reply<Connections>, Reply<RefusedPeer[]>]>} */
+export const connectionsView = {
+  requests: () => [target("links"), target("refusals")],
+  render(route, [reply, refusals]) {
+    const { security, links } = required(reply);
+    if (security === null) {
+      const peers = table("List of peers", ["Peer"], pageOf(route, links).map(({ peer }) => [peer]));
+      return [panel("Connections", note(NO_TLS), pager(route, links.length, "connection"), peers)];
+    }
+    const counts = Object.entries(REFUSAL_KINDS).flatMap(([kind, text]) => {
+      const count = security.refused[/** @type {keyof typeof REFUSAL_KINDS} */ (kind)];
+      return count > 0 ? \`\${number(count)} \${text}\` : [];
+    });
+    const { value: latest = [], refusal } = refusals;
+    const rows = pageOf(route, latest).map(({ time, address, reason }) => [dateTime(time), address, reason]);
+    return [
+      panel("Certificates", certificateTable(security, links)),
+      panel(
+        "Refused peers",
+        note(counts.length === 0 ? "No peer was refused" : \`Refused so far: \${counts.join(", ")}\`),
+        counts.length > 0 && refusal !== undefined && note(refusal),
+        latest.length > 0 && pager(route, latest.length, "recent refusal", ", newest first"),
+        table("List of refusals", ["Time", "Address", "Reason"], rows),
+      ),
+    ];
+  },
+};
+
+/**
+ * @param {SecurityFacts} security
+ * @param {readonly ConnectionInfo[]} links
+ */
+function certificateTable({ certificate, ca, peers }, links) {
+  const byCertificate = Map.groupBy(links, ({ tls }) => tls?.peer.fingerprint256 ?? "");
+  /** @type {(facts: SecurityFacts["certificate"], whose: string) => import("./tools.js").Child[]} */
+  const row = ({ name, fingerprint256, days_left: days, valid_to: expiry }, whose) => {
+    const own = byCertificate.get(fingerprint256) ?? [];
+    const grant = own[0]?.tls?.peer.grant;
+    return [
+      name,
+      grant === undefined ? whose : grant.role === "client" ? \`client (\${grant.access})\` : grant.role,
+      own.length > 0 && number(own.length),
+      createElement("span", { class: days < 14 ? "bad" : days < 60 ? "soon" : undefined }, number(days)),
+      expiry,
+    ];
+  };
+  return table("List of certificates", ["Certificate", "Role", "Connections", "Days left", "Expires"], [
+    row(certificate, "this scheduler"),
+    ...ca.map((facts) => row(facts, "trusted authority")),
+    ...peers.map((facts) => row(facts, "peer")),
+  ]);
+}
+`;
+
+/** Content of `ending.js`. */
+export const ENDING_JS: string = `/**
+ * Saves the final state when the program that serves the page ends. That program announces its end on the
+ * stream \`ending\`, and waits briefly until the page closes the stream (\`comm/http/page_ending.ts\`).
+ *
+ * Hidden tabs need the final state too, but a browser has too few connections for one stream per tab. So the
+ * tab that holds a lock listens for all, and passes the state on.
+ */
+
+import { jobView } from "./job.js";
+import { jobsView } from "./jobs.js";
+import { connectionsView } from "./connections.js";
+import { logView } from "./log.js";
+import { request, required } from "./requests.js";
+import { parseRoute, target } from "./route.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").JobList} JobList */
+/** @typedef {import("./requests.js").Reply} Reply */
+
+/**
+ * @typedef {object} FinalState
+ * @property {number} time Seconds since the epoch.
+ * @property {string} events The latest server-sent events; empty if they could not be loaded.
+ * @property {Record<string, Reply>} replies The replies to the most useful requests, by path.
+ */
+
+/** Number of the latest jobs whose pages are saved. */
+const JOBS_MAX = 5;
+
+/**
+ * Calls \`onEnd\` if the program that serves the page ends.
+ *
+ * @param {() => readonly string[]} currentTargets Returns the requests of the view that is open.
+ * @param {(state: FinalState) => void} onEnd
+ */
+export function awaitEnding(currentTargets, onEnd) {
+  const name = new URL("ending", location.href).pathname;
+  const channel = new BroadcastChannel(name);
+  channel.addEventListener("message", ({ data }) => onEnd(data));
+  // Browsers have locks only for HTTPS and this machine. A program's link is always on this machine.
+  void navigator.locks?.request(name, async () => {
+    const stream = new EventSource("ending");
+    await new Promise((resolve) => stream.addEventListener("ending", resolve));
+    const state = await finalState(currentTargets());
+    stream.close();
+    channel.postMessage(state);
+    onEnd(state);
+    await new Promise(() => {}); // keep the lock: no other tab needs to listen any more
+  });
+}
+
+/**
+ * @param {readonly string[]} current
+ * @returns {Promise<FinalState>}
+ */
+async function finalState(current) {
+  /** @type {FinalState} */
+  const state = { time: Date.now() / 1000, events: "", replies: {} };
+  const save = (/** @type {readonly string[]} */ targets) =>
+    Promise.allSettled(targets.map(async (one) => state.replies[one] = await request(one)));
+  const saveEvents = async () => {
+    state.events = /** @type {{ events: string }} */ (required(await request(target("latest")))).events;
+  };
+  const saveJobs = async () => {
+    const [list = ""] = jobsView.requests?.(parseRoute("")) ?? [];
+    const { jobs } = /** @type {JobList} */ (required(state.replies[list] = await request(list)));
+    const routes = jobs.slice(0, JOBS_MAX).map(({ id }) => parseRoute(\`#job/\${id}\`));
+    await save(routes.flatMap((route) => jobView.requests?.(route) ?? []));
+  };
+  const others = [logView, connectionsView].flatMap((view) => view.requests?.(parseRoute("")) ?? []);
+  await Promise.allSettled([saveEvents(), saveJobs(), save([...others, ...current])]);
+  return state;
+}
+`;
+
+/** Content of `graph.js`. */
+export const GRAPH_JS: string = `/** The view Graph: draws tasks, or groups of tasks, with their dependencies. */
+
+import { columnsOf, place } from "./graph_layout.js";
+import { required } from "./requests.js";
+import { href, target } from "./route.js";
+import { colourOf, counted, createElement, number, select, setText, themed } from "./tools.js";
+import { link, note } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskGraph} TaskGraph */
+
+/** Maximum number of functions in the legend. */
+const LEGEND_MAX = 24;
+/** Line height of labels, and minimum radius of failed and selected nodes, in pixels. */
+const [LABEL_HEIGHT, MARKED_RADIUS] = [16, 4];
+
+const canvas = /** @type {HTMLCanvasElement} */ (select("#graph-view canvas"));
+const caption = select("#graph-caption");
+
+/** @type {TaskGraph | undefined} */
+let graph;
+let columns = /** @type {number[][]} */ ([]);
+let centres = /** @type {(readonly [x: number, y: number])[]} */ ([]);
+/** Key of the node that was selected with the keyboard. Its index changes as tasks are forgotten. */
+let selected = /** @type {string | undefined} */ (undefined);
+
+/** @type {import("./router.js").View<[import("./requests.js").Reply<TaskGraph>]>} */
+export const graphView = {
+  requests: () => [target("graph")],
+  render(_, [reply]) {
+    if (required(reply) !== graph) {
+      graph = required(reply);
+      columns = columnsOf(graph.keys.length, graph.edges);
+      draw();
+    }
+    return [note(summaryOf(graph)), legendOf(graph)];
+  },
+};
+
+/** @param {TaskGraph} graph */
+function summaryOf({ nodes, total, nodeCount, keys }) {
+  if (total === 0) return "No tasks. The graph has the tasks that are pending, or whose results are needed";
+  if (nodes === "tasks") {
+    return \`\${counted(total, "task")}. Filled: done. Pale: released. Ringed: assigned to a worker. \` +
+      "Hollow: waiting. Red: failed";
+  }
+  const part = keys.length < nodeCount ? \`the first \${number(keys.length)} of \` : "";
+  return \`\${number(total)} tasks are too many to draw. Showing \${part}their \${
+    counted(nodeCount, "group")
+  }, \` +
+    "filled by the share that is no longer pending. Ringed: some are assigned. Red: some failed";
+}
+
+/** @param {TaskGraph} graph */
+function legendOf({ names, counts }) {
+  const sums = /** @type {Map<string, number>} */ (new Map());
+  names.forEach((name, node) => sums.set(name, (sums.get(name) ?? 0) + (counts[node] ?? 0)));
+  const keys = [...sums].slice(0, LEGEND_MAX).map(([name, count]) =>
+    createElement(
+      "span",
+      { class: "key" },
+      createElement("i", { style: \`background: \${colourOf(name)}\` }),
+      link(href("tasks", "", { function: name }), name),
+      \` \${number(count)}\`,
+    )
+  );
+  return note(...keys, sums.size > LEGEND_MAX && \`and \${number(sums.size - LEGEND_MAX)} more\`);
+}
+
+function draw() {
+  const context = canvas.getContext("2d");
+  const [width, height, scale] = [canvas.clientWidth, canvas.clientHeight, devicePixelRatio];
+  if (graph === undefined || context === null || width === 0) return;
+  canvas.width = width * scale;
+  canvas.height = height * scale;
+  context.scale(scale, scale);
+  const placed = place(columns, width, height);
+  centres = placed.centres;
+  drawEdges(context, graph);
+  // Failed nodes come last, so that nothing covers them.
+  const { erred = [], other = [] } = Object.groupBy(
+    graph.states.keys(),
+    (node) => graph?.states[node] === "erred" ? "erred" : "other",
+  );
+  for (const node of [...other, ...erred]) drawNode(context, graph, node, placed.radius);
+  if (graph.nodes === "groups") drawLabels(context, graph, placed.radius);
+  const node = selectedNode();
+  if (node < 0) return;
+  circle(context, node, Math.max(placed.radius, MARKED_RADIUS) + 4);
+  [context.strokeStyle, context.lineWidth] = [themed("accent"), 2];
+  context.stroke();
+  describe(node);
+}
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {TaskGraph} graph
+ */
+function drawEdges(context, { edges }) {
+  context.strokeStyle = themed("soft");
+  context.globalAlpha = Math.min(0.5, Math.max(0.03, 100 / edges.length));
+  context.beginPath();
+  for (const [from, to] of edges) {
+    const [[x, y], [x2, y2]] = [centres[from] ?? [0, 0], centres[to] ?? [0, 0]];
+    context.moveTo(x, y);
+    context.bezierCurveTo((x + x2) / 2, y, (x + x2) / 2, y2, x2, y2);
+  }
+  context.stroke();
+  context.globalAlpha = 1;
+}
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {TaskGraph} graph
+ * @param {number} node
+ * @param {number} radius
+ */
+function drawNode(context, { nodes, names, states, counts, pending }, node, radius) {
+  const state = states[node];
+  const colour = state === "erred" ? themed("failed") : colourOf(names[node] ?? "");
+  circle(context, node, state === "erred" ? Math.max(radius, MARKED_RADIUS) : radius);
+  context.fillStyle = themed("panel");
+  context.fill();
+  const ended = 1 - (pending[node] ?? 0) / Math.max(counts[node] ?? 1, 1);
+  context.globalAlpha = state === "erred" ? 1 : nodes === "tasks" && state === "released" ? 0.35 : ended;
+  context.fillStyle = colour;
+  context.fill();
+  context.globalAlpha = 1;
+  context.strokeStyle = state === "processing" ? themed("ink") : colour;
+  context.lineWidth = state === "processing" ? 2 : 1;
+  context.stroke();
+}
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {TaskGraph} graph
+ * @param {number} radius
+ */
+function drawLabels(context, graph, radius) {
+  /** @type {(readonly [left: number, right: number, y: number])[]} */
+  const labels = [];
+  context.fillStyle = themed("ink");
+  context.font = "12px system-ui, sans-serif";
+  centres.forEach(([x, y], node) => {
+    const text = textOf(graph, node);
+    const wide = context.measureText(text).width;
+    const left = Math.max(Math.min(x - wide / 2, canvas.clientWidth - wide), 0);
+    let below = y + radius + LABEL_HEIGHT;
+    // Move a label down if it would overlap another, as happens on a phone.
+    const overlaps = (/** @type {typeof labels[number]} */ [from, to, y]) =>
+      left < to && from < left + wide && Math.abs(y - below) < LABEL_HEIGHT;
+    while (labels.some(overlaps)) below += LABEL_HEIGHT;
+    labels.push([left, left + wide + 6, below]);
+    context.fillText(text, left, below);
+  });
+}
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {number} node
+ * @param {number} radius
+ */
+function circle(context, node, radius) {
+  const [x, y] = centres[node] ?? [0, 0];
+  context.beginPath();
+  context.arc(x, y, radius, 0, 2 * Math.PI);
+}
+
+/**
+ * @param {TaskGraph} graph
+ * @param {number} node
+ */
+function textOf({ nodes, keys, names, states, counts, pending }, node) {
+  if (nodes === "tasks") return \`\${keys[node]} (\${names[node]}): \${states[node]}\`;
+  return \`\${names[node]} · \${number(pending[node] ?? 0)} of \${number(counts[node] ?? 0)} pending\`;
+}
+
+/** @param {number} node -1 for none. */
+function describe(node) {
+  setText(caption, node < 0 || graph === undefined ? "" : textOf(graph, node));
+}
+
+/** @param {number} node -1 for none. */
+function open(node) {
+  if (node < 0 || graph === undefined) return;
+  location.hash = graph.nodes === "tasks"
+    ? href("task", graph.keys[node] ?? "")
+    : href("tasks", "", { function: graph.names[node] ?? "" });
+}
+
+function selectedNode() {
+  return selected === undefined ? -1 : graph?.keys.indexOf(selected) ?? -1;
+}
+
+/** @param {MouseEvent} event */
+function nodeUnder({ offsetX, offsetY }) {
+  let [found, nearest] = [-1, 15];
+  centres.forEach(([x, y], node) => {
+    const distance = Math.hypot(x - offsetX, y - offsetY);
+    if (distance < nearest) [found, nearest] = [node, distance];
+  });
+  return found;
+}
+
+/** The steps of the arrow keys, in columns and in rows. */
+const STEPS = /** @type {Record<string, readonly [number, number]>} */ ({
+  ArrowLeft: [-1, 0],
+  ArrowRight: [1, 0],
+  ArrowUp: [0, -1],
+  ArrowDown: [0, 1],
+});
+
+/**
+ * Returns the node that an arrow key leads to; the first one if none is selected.
+ *
+ * @param {number} node
+ * @param {readonly [number, number]} step
+ */
+function neighbour(node, [right, down]) {
+  const at = columns.findIndex((column) => column.includes(node));
+  const own = columns[at];
+  if (own === undefined) return columns[0]?.[0] ?? -1;
+  const next = columns[at + right] ?? own;
+  return next[Math.floor((own.indexOf(node) + 0.5) / own.length * next.length) + down] ?? node;
+}
+
+new ResizeObserver(draw).observe(canvas);
+canvas.addEventListener("mousemove", (event) => describe(nodeUnder(event)));
+canvas.addEventListener("mouseleave", () => describe(selectedNode()));
+canvas.addEventListener("click", (event) => open(nodeUnder(event)));
+canvas.addEventListener("keydown", (event) => {
+  if (event.key === "Enter") open(selectedNode());
+  const step = STEPS[event.key];
+  if (step === undefined || event.altKey || event.metaKey) return;
+  event.preventDefault();
+  selected = graph?.keys[neighbour(selectedNode(), step)];
+  draw();
+});
+`;
+
+/** Content of `graph_layout.js`. */
+export const GRAPH_LAYOUT_JS: string = `/** Places the nodes of a dependency graph: each is to the right of its dependencies, and near their row. */
+
+/** Distances between neighbouring nodes in pixels: the largest, that at which columns wrap, the smallest. */
+const [PITCH_MAX, PITCH_WRAP, PITCH_MIN] = [24, 10, 4];
+/** Share of the width that nodes may take. The rest is for the edges. */
+const NODE_SHARE = 0.6;
+
+/**
+ * Sorts the nodes into columns. A node's column is its longest path from a root, and within the column it is
+ * near the mean row of its dependencies.
  *
  * @param {number} count
- * @param {TaskGraph["edges"]} edges
- * @returns {(readonly [number, number])[]}
+ * @param {readonly (readonly [from: number, to: number])[]} edges
+ * @returns {number[][]} The nodes of each column, from the top.
  */
-function layOut(count, edges) {
+export function columnsOf(count, edges) {
   /** @type {number[][]} */
   const needs = Array.from({ length: count }, () => []);
   for (const [from, to] of edges) needs[to]?.push(from);
+  const depths = depthsOf(needs);
+  const columns = [...Map.groupBy(depths.keys(), (node) => depths[node] ?? 0)].sort(([a], [b]) => a - b);
+  /** The row of each node, from 0 to 1. */
+  const rows = /** @type {number[]} */ (new Array(count).fill(0.5));
+  return columns.map(([, column]) => {
+    const preferred = new Map(column.map((node) => {
+      const own = needs[node] ?? [];
+      return [node, own.reduce((sum, other) => sum + (rows[other] ?? 0), 0) / Math.max(own.length, 1)];
+    }));
+    column.sort((a, b) => (preferred.get(a) ?? 0) - (preferred.get(b) ?? 0));
+    column.forEach((node, i) => rows[node] = (i + 0.5) / column.length);
+    return column;
+  });
+}
+
+/** @param {readonly (readonly number[])[]} needs */
+function depthsOf(needs) {
   /** @type {number[]} */
-  const depths = new Array(count).fill(-1);
-  for (let first = 0; first < count; first++) {
+  const depths = new Array(needs.length).fill(-1);
+  for (const first of needs.keys()) {
     const path = [first]; // an explicit stack, because a long chain would overflow the call stack
     while (path.length > 0) {
       const node = path.at(-1) ?? 0;
@@ -230,122 +755,364 @@ function layOut(count, edges) {
       depths[node] = 1 + Math.max(-1, ...(needs[node] ?? []).map((other) => depths[other] ?? 0));
     }
   }
-  const columns = Map.groupBy(depths.keys(), (node) => depths[node] ?? 0);
-  const last = Math.max(...columns.keys(), 1);
-  /** @type {(readonly [number, number])[]} */
-  const found = new Array(count);
-  for (const depth of [...columns.keys()].sort((a, b) => a - b)) {
-    const column = columns.get(depth) ?? [];
-    /** @param {number} node */
-    const preferredRow = (node) => {
-      const rows = (needs[node] ?? []).map((other) => found[other]?.[1] ?? 0.5);
-      return rows.length === 0 ? 0 : rows.reduce((sum, row) => sum + row, 0) / rows.length;
-    };
-    const preferredRows = new Map(column.map((node) => [node, preferredRow(node)]));
-    column.sort((a, b) => (preferredRows.get(a) ?? 0) - (preferredRows.get(b) ?? 0));
-    column.forEach((node, i) => found[node] = [depth / last, (i + 0.5) / column.length]);
-  }
-  radius = Math.max(...columns.values().map(({ length }) => length));
-  return found;
+  return depths;
 }
 
-/** Line height of labels, in pixels. */
-const LABEL = 16;
-
-/** Fill opacity of a node in each state. */
-const OPACITY = /** @type {Record<string, number>} */ ({ memory: 1, processing: 1, released: 0.35 });
-
-function draw() {
-  const context = canvas.getContext("2d");
-  if (graph === undefined || context === null) return;
-  const scale = devicePixelRatio;
-  const [width, height] = [canvas.clientWidth, canvas.clientHeight];
-  canvas.width = width * scale;
-  canvas.height = height * scale;
-  context.scale(scale, scale);
-  const size = Math.min(Math.max(height / radius / 2.6, 1.5), 9);
-  const at = (/** @type {number} */ node) => {
-    const [x = 0, y = 0] = positions[node] ?? [];
-    return /** @type {const} */ ([16 + x * (width - 32), y * height]);
-  };
-  context.strokeStyle = themed("soft");
-  context.globalAlpha = Math.min(0.5, Math.max(0.03, 100 / graph.edges.length));
-  context.beginPath();
-  for (const [from, to] of graph.edges) {
-    const [[x, y], [x2, y2]] = [at(from), at(to)];
-    context.moveTo(x, y);
-    context.bezierCurveTo((x + x2) / 2, y, (x + x2) / 2, y2, x2, y2);
+/**
+ * Returns the centre of each node and their radius, in pixels. A column that is too tall becomes several
+ * nodes wide, so that its nodes don't cover each other.
+ *
+ * @param {readonly (readonly number[])[]} columns
+ * @param {number} width
+ * @param {number} height
+ */
+export function place(columns, width, height) {
+  const tallest = Math.max(1, ...columns.map(({ length }) => length));
+  let pitch = Math.min(Math.max(Math.floor(height / tallest), PITCH_WRAP), PITCH_MAX);
+  const across = (/** @type {readonly number[]} */ { length }) =>
+    Math.ceil(length / Math.max(Math.floor(height / pitch), 1));
+  const taken = () => columns.reduce((sum, column) => sum + across(column) * pitch, 0);
+  while (pitch > PITCH_MIN && taken() > NODE_SHARE * width) pitch--;
+  const gap = (width - 2 * PITCH_MIN - taken()) / Math.max(columns.length - 1, 1);
+  /** @type {(readonly [x: number, y: number])[]} */
+  const centres = [];
+  let left = PITCH_MIN;
+  for (const column of columns) {
+    const wide = across(column);
+    const rowHeight = height / Math.ceil(column.length / wide);
+    column.forEach((node, i) => {
+      centres[node] = [left + (i % wide + 0.5) * pitch, (Math.floor(i / wide) + 0.5) * rowHeight];
+    });
+    left += wide * pitch + gap;
   }
-  context.stroke();
-  const ground = themed("panel");
-  /** @type {(readonly [left: number, right: number, y: number])[]} */
-  const labels = [];
-  graph.names.forEach((name, node) => {
-    const state = graph?.states[node] ?? "";
-    const [x, y] = at(node);
-    const colour = state === "erred" ? "#d92d3a" : colourOf(name);
-    context.globalAlpha = 1;
-    context.beginPath();
-    context.arc(x, y, size * (state === "processing" ? 1.3 : 1), 0, 7);
-    context.fillStyle = ground;
-    context.fill();
-    const [count = 1, done = 0] = [graph?.counts[node], graph?.done[node]];
-    const strength = graph?.nodes === "groups" ? done / count : OPACITY[state] ?? 0;
-    context.globalAlpha = state === "erred" ? 1 : strength;
-    context.fillStyle = colour;
-    context.fill();
-    context.globalAlpha = 1;
-    context.strokeStyle = state === "processing" ? themed("ink") : colour;
-    context.lineWidth = state === "processing" ? 2 : 1;
-    if (size > 2) context.stroke();
-    if (graph?.nodes === "groups") {
-      context.fillStyle = themed("ink");
-      context.font = "12px system-ui, sans-serif";
-      const text = \`\${name} · \${number(done)} of \${number(count)}\`;
-      const wide = context.measureText(text).width;
-      const left = Math.max(Math.min(x - wide / 2, width - wide), 0);
-      let below = y + size + 18;
-      // Move a label down if it would overlap another, as happens on a phone.
-      while (labels.some(([from, to, y]) => left < to && from < left + wide && Math.abs(y - below) < LABEL)) {
-        below += LABEL;
-      }
-      labels.push([left, left + wide + 6, below]);
-      context.fillText(text, left, below);
+  return { centres, radius: pitch * 0.37 };
+}
+`;
+
+/** Content of `job.js`. */
+export const JOB_JS: string = `/** The page of one job, and the list of its failed tasks. Both show the job's record. */
+
+import { durationOf } from "./jobs.js";
+import { doneText, failuresLink, progressBar, setbacks, totalOf } from "./progress.js";
+import { required } from "./requests.js";
+import { href, target } from "./route.js";
+import {
+  clockTime,
+  colourOf,
+  counted,
+  createElement,
+  dateTime,
+  number,
+  seconds,
+  workerLabel,
+} from "./tools.js";
+import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").JobPage} JobPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").OutputPage} OutputPage */
+/**
+ * @template Value
+ * @typedef {import("./requests.js").Reply<Value>} Reply
+ */
+
+/** Number of failures on a job's page. The list of its failures has all that the record keeps. */
+const FAILURES_SHOWN = 3;
+
+/** @type {import("./router.js").View<[Reply<JobPage | null>, Reply<OutputPage | null>]>} */
+export const jobView = {
+  tab: "jobs",
+  requests: ({ subject }) => [target("job", { job: subject }), target("output", { job: subject })],
+  render({ subject }, [reply, output], present) {
+    const job = required(reply);
+    if (job === null) return [unknownJob(subject)];
+    const { id, tasks, failures } = job;
+    return [
+      panel(
+        job.name || id,
+        createElement("p", { class: "answer" }, stateMark(job.state), job.reason && \`: \${job.reason}\`),
+        facts([
+          [
+            "Tasks",
+            createElement("span", {}, ...withCommas(\`\${doneText(tasks)} done\`, ...setbacks(tasks, id, ""))),
+          ],
+          ["Started", dateTime(job.started)],
+          ["Ended", job.ended !== null && dateTime(job.ended)],
+          ["Duration", durationOf(job, present?.time)],
+          ["Exit code", job.exitCode !== null && String(job.exitCode)],
+          ["Program on", job.worker !== null && workerLabel(job.worker)],
+          ["Owner", job.owner],
+          ["Id", id],
+        ]),
+      ),
+      job.functions.length > 0 && panel("Functions", functionTable(job)),
+      tasks.failed > 0 && panel(
+        "Failures",
+        ...failures.slice(0, FAILURES_SHOWN).map(failureEntry),
+        tasks.failed > FAILURES_SHOWN &&
+          note(failuresLink(\`More of the \${number(tasks.failed)} failures\`, id, "")),
+      ),
+      job.slowest.length > 0 && panel("Slowest runs", slowestTable(job)),
+      outputPanel(output),
+    ];
+  },
+};
+
+/** @type {import("./router.js").View<[Reply<JobPage | null>]>} */
+export const failuresView = {
+  tab: "jobs",
+  requests: ({ subject }) => [target("job", { job: subject })],
+  render({ subject, query: { function: name = "" } }, [reply]) {
+    const job = required(reply);
+    if (job === null) return [unknownJob(subject)];
+    const failed = name === ""
+      ? job.tasks.failed
+      : job.functions.find((one) => one.name === name)?.failed ?? 0;
+    const kept = job.failures.filter((one) => name === "" || one.function === name);
+    const held = href("tasks", "", { state: "erred", job: job.id, function: name });
+    return [panel(
+      \`\${counted(failed, "failed task")}\${name && \` of \${name}\`}\`,
+      note("In the job ", jobLink(job)),
+      kept.length < failed && note(
+        \`A job's record keeps only its first failures, and \${number(kept.length)} of these. \`,
+        job.state === "running" && link(held, "List all whose Futures are still held"),
+      ),
+      ...kept.map(failureEntry),
+    )];
+  },
+};
+
+/** @param {string} name */
+function unknownJob(name) {
+  return panel(name, note("The scheduler has no such job. It keeps only the latest jobs."));
+}
+
+/** @param {JobPage} job */
+function functionTable({ id, state, functions }) {
+  const heads = ["Function", "Progress", "Tasks", "Done", "Pending", "Failed", "Skipped", "Cancelled"];
+  const rows = functions.map((one) => [
+    state === "running" ? link(href("tasks", "", { job: id, function: one.name }), one.name) : one.name,
+    progressBar(one, colourOf(one.name)),
+    ...[totalOf(one), one.done, one.pending].map(number),
+    one.failed > 0 ? failuresLink(number(one.failed), id, one.name) : "0",
+    ...[one.skipped, one.cancelled, one.retried].map(number),
+    ...one.runs > 0 ? [seconds(one.seconds / one.runs), seconds(one.seconds)] : ["", ""],
+  ]);
+  return table("Counts by function", [...heads, "Retries", "Mean time", "Total time"], rows);
+}
+
+/** @param {JobPage} job */
+function slowestTable({ slowest }) {
+  return table(
+    "List of the slowest runs",
+    ["Key", "Function", "Worker", "Duration"],
+    slowest.map((run) => [
+      taskLink(run.key, run.text),
+      run.function,
+      run.worker,
+      withCommas(seconds(run.seconds), run.hasFailed && stateMark("failed")),
+    ]),
+  );
+}
+
+/** @param {JobPage["failures"][number]} failure */
+function failureEntry({ key, text, function: name, worker, time, error }) {
+  const where = \`\${name}\${worker && \` on \${workerLabel(worker)}\`}, at \${dateTime(time)}\`;
+  return createElement(
+    "div",
+    { class: "failure" },
+    createElement("p", {}, taskLink(key, text), " ", createElement("small", {}, where)),
+    error === null
+      ? note('Reading errors needs the access level "submit".')
+      : createElement("pre", {}, error),
+  );
+}
+
+/** @param {Reply<OutputPage | null>} reply */
+function outputPanel({ value, refusal }) {
+  if (!value || value.total === 0) return panel("Output", note(refusal ?? "No output"));
+  const lines = value.lines.flatMap(({ time, source, stream, text, dropped }) => [
+    dropped > 0 && note(\`\${counted(dropped, "line")} dropped\`),
+    createElement(
+      "p",
+      {},
+      createElement("small", { title: source }, \`\${clockTime(time)} \${source}\`),
+      createElement("code", { class: stream }, text),
+    ),
+  ]);
+  const part = \`The last \${number(value.lines.length)} of \${counted(value.total, "line")}\`;
+  return panel(
+    "Output",
+    value.total > value.lines.length && note(\`\${part}. "dask job logs" prints all that are kept\`),
+    createElement(
+      "div",
+      { class: "output", tabindex: 0, role: "region", "aria-label": "Lines of output" },
+      createElement("div", {}, ...lines),
+    ),
+  );
+}
+`;
+
+/** Content of `jobs.js`. */
+export const JOBS_JS: string = `/** The view Jobs: the running and past jobs. */
+
+import { doneText, progressBar, setbacks } from "./progress.js";
+import { required } from "./requests.js";
+import { target } from "./route.js";
+import { createElement, dateTime, seconds } from "./tools.js";
+import { jobLink, note, pageQuery, pager, stateMark, table, withCommas } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").JobList} JobList */
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").JobSummary} JobSummary */
+
+/** @type {import("./router.js").View<[import("./requests.js").Reply<JobList>]>} */
+export const jobsView = {
+  requests: (route) => [target("jobs", { state: route.query["state"] ?? "", ...pageQuery(route) })],
+  render(route, [reply], present) {
+    const { jobs, total } = required(reply);
+    const rows = jobs.map((job) => [
+      [jobLink(job), " ", createElement("small", {}, job.id)],
+      stateMark(job.state),
+      createElement(
+        "div",
+        { class: "counts" },
+        ...withCommas(\`\${doneText(job.tasks)} done\`, ...setbacks(job.tasks, job.id, "")),
+        progressBar(job.tasks, "var(--strong)"),
+      ),
+      dateTime(job.started),
+      durationOf(job, present?.time),
+      job.owner,
+    ]);
+    return [
+      pager(route, total, "job"),
+      total === 0 && !route.query["state"] && note("Every program that submits tasks appears here."),
+      table("List of jobs", ["Job", "State", "Tasks", "Started", "Duration", "Owner"], rows),
+    ];
+  },
+};
+
+/**
+ * @param {JobSummary} job
+ * @param {number | undefined} now The scheduler's time, from which the browser's may differ.
+ */
+export function durationOf({ started, ended }, now) {
+  const end = ended ?? now;
+  return end === undefined || end < started ? "" : seconds(end - started);
+}
+`;
+
+/** Content of `log.js`. */
+export const LOG_JS: string = `/** The view Log: the log of the scheduler or of a worker, or the events of a topic. */
+
+import { required } from "./requests.js";
+import { target } from "./route.js";
+import { compareNames, createElement, dateTime, patch, select, workerLabel } from "./tools.js";
+import { note, pageOf, pager, table } from "./widgets.js";
+import { rowsOf } from "./workers.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").LogPage} LogPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TopicPage} TopicPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownWorker} ShownWorker */
+/** @typedef {import("./route.js").Route} Route */
+/**
+ * @template Value
+ * @typedef {import("./requests.js").Reply<Value>} Reply
+ */
+
+/** @type {import("./router.js").View<[Reply<TopicPage>, Reply<LogPage>] | [Reply<TopicPage>]>} */
+export const logView = {
+  requests(route) {
+    const { topic, worker } = sourceOf(route);
+    return [target("topics", { topic }), ...topic === "" ? [target("log", { worker })] : []];
+  },
+  render(route, [reply, log], present) {
+    const { topics, events } = required(reply);
+    const workers = present === undefined ? [] : rowsOf(present.workers);
+    offerSources(route, workers, topics);
+    if (log === undefined) {
+      const rows = pageOf(route, events).map(([time, event]) => [dateTime(time), eventText(event)]);
+      return [
+        pager(route, events.length, "event", ", newest first"),
+        table("Events", ["Time", "Event"], rows),
+      ];
     }
-  });
+    if (log.refusal !== undefined) return [note(log.refusal)];
+    const { lines, remark } = log.value;
+    const sharing = inSameProcess(workers, sourceOf(route).worker).map(({ name }) => workerLabel(name));
+    return [
+      pager(route, lines.length, "line", ", newest first"),
+      remark !== "" && note(remark),
+      sharing.length > 1 &&
+      note(\`These workers run in one process, and share this log: \${sharing.join(", ")}\`),
+      ...pageOf(route, lines).map(([level, text]) =>
+        createElement("p", {}, createElement("code", { "data-level": level }, text))
+      ),
+    ];
+  },
+};
+
+/**
+ * Parses the parameter \`source\`: \`worker ADDRESS\`, \`topic NAME\`, or nothing for the scheduler.
+ *
+ * @param {Route} route
+ */
+function sourceOf({ query: { source = "" } }) {
+  const [, worker = "", topic = ""] = /^worker (.*)|^topic (.*)/s.exec(source) ?? [];
+  return { worker, topic };
 }
 
-new ResizeObserver(draw).observe(canvas);
-
-/** @param {MouseEvent} event */
-function nodeUnder({ offsetX, offsetY }) {
-  const [width, height] = [canvas.clientWidth, canvas.clientHeight];
-  let [found, nearest] = [-1, 15];
-  positions.forEach(([x, y], node) => {
-    const distance = Math.hypot(16 + x * (width - 32) - offsetX, y * height - offsetY);
-    if (distance < nearest) [found, nearest] = [node, distance];
-  });
-  return found;
+/**
+ * Fills the list of sources. It also has the current source, which may be a worker that has left.
+ *
+ * @param {Route} route
+ * @param {readonly ShownWorker[]} workers
+ * @param {readonly string[]} topics
+ */
+function offerSources(route, workers, topics) {
+  const { worker, topic } = sourceOf(route);
+  const names = new Map(workers.map(({ address, name }) => [address, workerLabel(name)]));
+  /** @type {(label: string, kind: string, values: Iterable<string>, current: string) => HTMLElement} */
+  const group = (label, kind, values, current) => {
+    const textOf = (/** @type {string} */ value) => (kind === "worker" && names.get(value)) || value;
+    const all = [...new Set([...values, current])].filter(Boolean);
+    all.sort((a, b) => compareNames(textOf(a), textOf(b)));
+    const options = all.map((value) => createElement("option", { value: \`\${kind} \${value}\` }, textOf(value)));
+    return createElement("optgroup", { label }, ...options);
+  };
+  patch(
+    select("#log-view select"),
+    createElement("option", { value: "" }, "the scheduler"),
+    group("Workers", "worker", names.keys(), worker),
+    group("Events", "topic", topics, topic),
+  );
 }
 
-canvas.addEventListener("mousemove", (event) => {
-  const node = nodeUnder(event);
-  setText(note, node < 0 ? text : \`\${graph?.keys[node]}: \${graph?.states[node]}\`);
-});
-canvas.addEventListener("mouseleave", () => setText(note, text));
-canvas.addEventListener("click", (event) => {
-  const node = nodeUnder(event);
-  if (node < 0 || graph === undefined) return;
-  const key = encodeURIComponent(graph.keys[node] ?? "");
-  location.hash = graph.nodes === "tasks" ? \`task/\${key}\` : \`tasks?text=\${key}\`;
-});
+/**
+ * Returns the workers in the process of the worker at \`address\`, as in a local cluster.
+ *
+ * @param {readonly ShownWorker[]} workers
+ * @param {string} address
+ */
+function inSameProcess(workers, address) {
+  const processOf = (/** @type {ShownWorker} */ one) => \`\${one.address.replace(/[:/]\\d+$/, "")} \${one.pid}\`;
+  const own = workers.find((one) => one.address === address);
+  return own?.pid ? workers.filter((one) => processOf(one) === processOf(own)) : [];
+}
+
+/** @param {unknown} event */
+function eventText(event) {
+  if (typeof event !== "object" || event === null) return String(event);
+  return Object.entries(event).map(([name, value]) => {
+    return \`\${name}: \${typeof value === "object" ? JSON.stringify(value) : value}\`;
+  }).join(", ");
+}
 `;
 
 /** Content of `overview.js`. */
-export const OVERVIEW_JS: string = `/** The overview page: headline figures, progress, slowest tasks, and memory and tasks per worker. */
+export const OVERVIEW_JS: string = `/** The view Overview: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
 import { Columns, Line } from "./charts.js";
-import { taskCounts } from "./tables.js";
+import { doneText, progressBar, setbacks } from "./progress.js";
+import { href } from "./route.js";
 import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
   bytes,
@@ -355,11 +1122,14 @@ import {
   counted,
   createElement,
   number,
+  patch,
   seconds,
   select,
   setText,
   workerLabel,
 } from "./tools.js";
+import { jobLink, link, note, stateMark, withCommas } from "./widgets.js";
+import { noWorkersText, rowsOf, taskCounts } from "./workers.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
@@ -430,7 +1200,7 @@ const FIGURES = [
 
 const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   const value = createElement("strong", {}, "–");
-  const note = createElement("span", {}, "");
+  const remark = createElement("span");
   const chart = createElement("div", { class: "chart" });
   select("#figures").append(
     createElement(
@@ -438,18 +1208,18 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
       { class: "panel", "aria-label": name },
       createElement("h2", {}, name),
       value,
-      note,
+      remark,
       chart,
     ),
   );
   let [latest, beside] = ["–", ""];
   const show = () => {
     setText(value, latest);
-    setText(note, beside);
+    setText(remark, beside);
   };
   const line = new Line(chart, (point, time) => {
     setText(value, text(point));
-    setText(note, \`at \${clockTime(time)}\`);
+    setText(remark, \`at \${clockTime(time)}\`);
   }, show);
   return {
     line,
@@ -463,7 +1233,7 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   };
 });
 
-/** Memory categories: field, label and shade. Only task prefixes get distinct colours. */
+/** Memory categories: field, label and shade. Only functions get distinct colours. */
 const MEMORY = /** @type {const} */ ([
   ["managed", "results", "strong"],
   ["unmanaged", "other", "medium"],
@@ -471,17 +1241,19 @@ const MEMORY = /** @type {const} */ ([
   ["spilled", "on disk", "disk"],
 ]);
 
-/** @type {Present["workers"] | undefined} */
-let workers;
-/** For each bar of the charts, the index of its worker in \`workers\`. */
-let order = /** @type {number[]} */ ([]);
+/**
+ * The worker of each bar of the charts.
+ *
+ * @type {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownWorker[]}
+ */
+let workers = [];
 
 const memoryNote = select("#memory .note");
 const memory = new Columns(select("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (bar) => {
-  const i = order[bar ?? -1];
-  if (i === undefined || workers === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
-  const parts = MEMORY.map(([name, text]) => \`\${bytes(workers?.[name][i] ?? 0)} \${text}\`);
-  setText(memoryNote, \`\${workers.name[i]}: \${parts.join("; ")}\`);
+  const worker = workers[bar ?? -1];
+  if (worker === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
+  const parts = MEMORY.map(([name, text]) => \`\${bytes(worker[name])} \${text}\`);
+  setText(memoryNote, \`\${worker.name}: \${parts.join("; ")}\`);
 });
 
 const PROCESSING =
@@ -492,11 +1264,9 @@ const processing = new Columns(
   PROCESSING.map(([, , shade]) => shade),
   number,
   (bar) => {
-    const i = order[bar ?? -1];
-    if (i === undefined || workers === undefined) {
-      return processingNote.replaceChildren(...legend(PROCESSING));
-    }
-    setText(processingNote, \`\${workers.name[i]}: \${taskCounts(workers, i)}\`);
+    const worker = workers[bar ?? -1];
+    if (worker === undefined) return processingNote.replaceChildren(...legend(PROCESSING));
+    setText(processingNote, \`\${worker.name}: \${taskCounts(worker)}\`);
   },
 );
 memoryNote.append(...legend(MEMORY));
@@ -515,15 +1285,6 @@ export function addMoment(moment) {
   addRuns(moment);
 }
 
-/** Draws the samples that were added. Called only while the overview is visible. */
-export function drawMoments() {
-  for (const { line, show } of figures) {
-    line.draw();
-    show();
-  }
-  drawStream();
-}
-
 /** Clears the history, after the page has connected to a different scheduler. */
 export function clearMoments() {
   for (const { line } of figures) line.clear();
@@ -532,125 +1293,111 @@ export function clearMoments() {
   fetched = NaN;
 }
 
+/** @type {import("./router.js").View} */
+export const overviewView = {
+  render(_, __, present) {
+    for (const { line, show } of figures) {
+      line.draw();
+      show();
+    }
+    drawStream();
+    if (present === undefined) return [];
+    drawWorkers(present);
+    drawHint(present);
+    patch(select("#slowest ol"), ...present.slowest.map(slowRow));
+    setText(select("#slowest-note"), present.slowest.length === 0 ? "No task has run yet" : "");
+    return progressOf(present);
+  },
+};
+
 /** @param {Present} present */
-export function drawPresent(present) {
-  ({ workers } = present);
-  const { name, running, processing: assigned } = workers;
-  order = [...name.keys()].sort((a, b) => compareNames(name[a] ?? "", name[b] ?? ""));
-  const names = order.map((i) => workerLabel(name[i] ?? ""));
-  memory.draw(names, ...MEMORY.map(([part]) => order.map((i) => present.workers[part][i] ?? 0)));
-  const waiting = order.map((i) => (assigned[i] ?? 0) - (running[i] ?? 0));
-  processing.draw(names, order.map((i) => running[i] ?? 0), waiting);
-  select("#hint").hidden = name.length > 0;
+function drawWorkers(present) {
+  workers = rowsOf(present.workers).sort((a, b) => compareNames(a.name, b.name));
+  const names = workers.map(({ name }) => workerLabel(name));
+  memory.draw(names, ...MEMORY.map(([part]) => workers.map((worker) => worker[part])));
+  processing.draw(
+    names,
+    workers.map((one) => one.running),
+    workers.map((one) => one.processing - one.running),
+  );
+}
+
+/**
+ * Shows how to start a worker, if there is none.
+ *
+ * @param {Present} present
+ */
+function drawHint(present) {
+  select("#hint").hidden = present.workerCount > 0;
   const scheduler = select("#address").textContent ?? "";
   const flags = scheduler.startsWith("tls")
     ? " --tls-ca-file ca.pem --tls-cert worker.pem --tls-key worker.key"
     : "";
+  setText(select("#hint p"), \`\${noWorkersText(present)}. Start one on each machine with:\`);
   setText(
     select("#hint code"),
     \`deno run --allow-net --allow-read jsr:@dask/distributed/worker \${scheduler}\${flags}\`,
   );
-  drawProgress(present);
-  drawSlowest(present);
 }
 
-/** Rows of the list of the slowest tasks. Reused, so that a link does not vanish under the pointer. */
-const slowRows =
-  /** @type {{ row: HTMLElement, link: HTMLElement, where: HTMLElement, time: HTMLElement }[]} */ ([]);
-
-/** @param {Present} present */
-function drawSlowest({ slowest }) {
-  for (const { row } of slowRows.splice(slowest.length)) row.remove();
-  while (slowRows.length < slowest.length) {
-    const [link, where, time] = [createElement("a"), createElement("small"), createElement("b")];
-    const row = select("#slowest ol").appendChild(createElement("li", {}, link, where, time));
-    slowRows.push({ row, link, where, time });
-  }
-  for (const [i, { link, where, time }] of slowRows.entries()) {
-    const run = slowest[i];
-    if (run === undefined) continue;
-    setText(link, run.text);
-    link.title = run.text;
-    link.setAttribute("href", \`#task/\${encodeURIComponent(run.key)}\`);
-    setText(where, \`\${run.isRunning ? "running " : ""}on \${workerLabel(run.worker)}\`);
-    setText(time, seconds(run.seconds));
-  }
-  setText(select("#slowest .note"), slowest.length === 0 ? "None of the current tasks has run yet" : "");
+/** @param {Present["slowest"][number]} run */
+function slowRow({ key, text, worker, seconds: time, isRunning, hasFailed }) {
+  const how = isRunning ? "running " : hasFailed ? "failed " : "";
+  return createElement(
+    "li",
+    {},
+    createElement("a", { href: href("task", key), title: text }, text),
+    createElement("small", { class: hasFailed ? "bad" : undefined }, \`\${how}on \${workerLabel(worker)}\`),
+    createElement("b", {}, seconds(time)),
+  );
 }
 
 /**
- * Draws the banner of unrunnable tasks, which appears above every view.
+ * Returns the progress of the running jobs, or of the last one, by function.
  *
  * @param {Present} present
  */
-export function drawWaiting(present) {
-  select("#waiting").hidden = present.waiting.length === 0;
-  select("#waiting").replaceChildren(...present.waiting.map(({ tasks, graphs, reason }) => {
-    return createElement("li", {}, \`\${counted(tasks + graphs, "task")} can't run: \${reason}\`);
-  }));
+function progressOf({ jobs, functions, functionCount }) {
+  if (jobs.length === 0) return [note("No jobs yet. They appear as soon as a client submits tasks")];
+  const rows = Map.groupBy(rowsOf(functions), ({ job }) => job);
+  const sections = jobs.map((job) =>
+    createElement(
+      "div",
+      { class: "job" },
+      createElement("h3", {}, jobLink(job), " ", stateMark(job.state)),
+      note(...withCommas(\`\${doneText(job.tasks)} tasks done\`, ...setbacks(job.tasks, job.id, ""))),
+      createElement(
+        "ul",
+        {},
+        ...(rows.get(job.id) ?? []).map((row) => functionRow(row, job.state === "running")),
+      ),
+    )
+  );
+  const omitted = functionCount - functions.name.length;
+  return [
+    ...sections,
+    omitted > 0 && note(\`\${counted(omitted, "more function")}: see \`, link("#jobs", "Jobs")),
+  ];
 }
 
-/** The segments of a progress bar from left to right: state and opacity. */
-const PARTS = /** @type {const} */ ([["released", 1], ["memory", 1], ["erred", 1], ["running", 0.45]]);
-
-/** Progress rows by prefix. Reused, because rebuilding them every second would lose the keyboard focus. */
-const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
-
-/** @param {string} name */
-function newRow(name) {
-  const parts = PARTS.map(([state, strength]) => {
-    const part = createElement("i");
-    part.style.background = state === "erred" ? "var(--failed)" : colourOf(name);
-    part.style.opacity = String(strength);
-    return part;
-  });
-  const [done, more] = [createElement("b"), createElement("small")];
-  const link = createElement("a", { href: \`#tasks?text=\${encodeURIComponent(name)}\` }, name);
-  return {
-    parts,
-    done,
-    more,
-    row: createElement("li", {}, link, done, createElement("span", { class: "bar" }, ...parts), more),
-  };
-}
-
-/** @param {Present} present */
-function drawProgress({ prefixes, prefixCount, tasks, running }) {
-  const list = select("#progress ul");
-  prefixes.name.forEach((name, i) => {
-    /** @param {Exclude<keyof typeof prefixes, "name">} state */
-    const count = (state) => prefixes[state][i] ?? 0;
-    const done = count("memory") + count("released");
-    const all = done + count("erred") + count("processing") + count("waiting") + count("queued");
-    const shown = rows.get(name) ?? newRow(name);
-    rows.set(name, shown);
-    PARTS.forEach(([state], part) => {
-      const element = shown.parts[part];
-      if (element !== undefined) element.style.width = \`\${100 * count(state) / Math.max(all, 1)}%\`;
-    });
-    setText(shown.done, \`\${number(done)} of \${number(all)}\`);
-    const more = [
-      count("running") > 0 && \`\${number(count("running"))} running\`,
-      count("erred") > 0 && \`\${number(count("erred"))} failed\`,
-      count("retried") > 0 && \`\${counted(count("retried"), "attempt")} failed and retried\`,
-      count("seconds") >= 0 && \`\${seconds(count("seconds"))} on average\`,
-    ];
-    setText(shown.more, more.filter(Boolean).join(", "));
-    if (list.children[i] !== shown.row) list.insertBefore(shown.row, list.children[i] ?? null);
-  });
-  for (const [name, { row }] of rows) {
-    if (prefixes.name.includes(name)) continue;
-    row.remove();
-    rows.delete(name);
-  }
-  const isPart = prefixCount > prefixes.name.length;
-  setText(
-    select("#progress .note"),
-    prefixCount === 0
-      ? "No tasks. They appear as soon as a client submits some"
-      : \`\${counted(tasks, "task")} of \${counted(prefixCount, "function")}, \${number(running)} running\${
-        isPart ? "; the largest are shown" : ""
-      }\`,
+/**
+ * @param {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownFunction} row
+ * @param {boolean} isRunning Whether its job is running. Otherwise the scheduler has forgotten the tasks.
+ */
+function functionRow(row, isRunning) {
+  const { name, job, running, runs } = row;
+  const more = withCommas(
+    running > 0 && \`\${number(running)} running\`,
+    ...setbacks(row, job, name),
+    runs > 0 && \`\${seconds(row.seconds / runs)} on average\`,
+  );
+  return createElement(
+    "li",
+    {},
+    link(isRunning ? href("tasks", "", { job, function: name }) : href("job", job), name),
+    createElement("b", {}, doneText(row)),
+    progressBar(row, colourOf(name)),
+    createElement("small", {}, ...more),
   );
 }
 `;
@@ -692,6 +1439,7 @@ body {
 
 h1,
 h2,
+h3,
 p,
 ul,
 ol,
@@ -708,7 +1456,8 @@ h1 span {
   font-weight: 400;
   color: var(--soft);
 }
-h2 {
+h2,
+h3 {
   font-size: .85rem;
   font-weight: 600;
   overflow-wrap: anywhere;
@@ -733,8 +1482,8 @@ header {
 
 nav {
   display: flex;
+  flex-wrap: wrap;
   gap: .2rem;
-  overflow-x: auto;
 }
 nav a {
   padding: .25rem .6rem;
@@ -751,19 +1500,22 @@ nav a[aria-current] {
   font-weight: 600;
 }
 
-#link {
+#status {
   margin-left: auto;
   color: var(--soft);
 }
-#link::before {
+#status::before {
   content: "● ";
 }
-#link.live::before {
+.live #status::before {
   color: var(--good);
 }
-#link.lost,
-#link.lost::before {
+.lost #status {
   color: var(--bad);
+}
+.lost main,
+main.stale {
+  filter: grayscale(1);
 }
 
 main {
@@ -775,6 +1527,28 @@ main {
 }
 main[hidden] {
   display: none;
+}
+main,
+.panels {
+  grid-template-columns: minmax(0, 1fr);
+}
+.content {
+  display: flex;
+  flex-direction: column;
+  gap: .35rem;
+  min-width: 0;
+}
+.content.panels {
+  display: grid;
+  gap: .75rem;
+}
+.content > h3 {
+  margin-top: 1rem;
+}
+.empty {
+  padding: .5rem 0;
+  color: var(--soft);
+  overflow-wrap: anywhere;
 }
 
 .panel {
@@ -793,16 +1567,24 @@ small {
   font-size: .8rem;
 }
 .note {
+  flex: none;
   min-height: 1.45em;
-  overflow: hidden;
-  text-overflow: ellipsis;
+  overflow-wrap: anywhere;
 }
-#trouble,
-#waiting {
+aside > * {
   list-style: none;
   margin: .75rem .9rem 0;
   color: var(--bad);
   font-weight: 600;
+  overflow-wrap: anywhere;
+}
+aside > :empty,
+.lost #stale,
+.ended #profile {
+  display: none;
+}
+.ended #notice {
+  color: var(--ink);
 }
 
 .chart {
@@ -814,7 +1596,7 @@ small {
   position: absolute;
 }
 
-#overview {
+#overview-view {
   grid-template:
     "figures figures figures" auto
     "stream stream progress" minmax(16rem, 3fr)
@@ -842,12 +1624,16 @@ small {
 }
 #slowest ol {
   flex: 1 1 0;
+  display: grid;
+  grid-template-columns: minmax(0, 1fr) fit-content(45%) max-content;
+  align-content: start;
+  column-gap: .6rem;
   list-style: none;
 }
 #slowest li {
   display: grid;
-  grid-template-columns: minmax(0, 1fr) fit-content(45%) 3.6rem;
-  gap: .6rem;
+  grid-column: 1 / -1;
+  grid-template-columns: subgrid;
   align-items: baseline;
   padding: .15rem 0;
 }
@@ -864,6 +1650,7 @@ small {
   display: flex;
   flex-wrap: wrap;
   justify-content: space-between;
+  align-items: baseline;
   gap: 0 1rem;
 }
 #stream .u-select {
@@ -909,7 +1696,6 @@ small {
 .key {
   display: inline-block;
   margin-right: .9rem;
-  white-space: nowrap;
 }
 .key i {
   display: inline-block;
@@ -951,25 +1737,28 @@ small {
     linear-gradient(to left, var(--line), transparent) right / .8rem 100%;
   background-repeat: no-repeat;
 }
+#progress .content {
+  flex: 1 1 0;
+  gap: .8rem;
+  min-height: 9rem;
+}
 #progress ul {
   list-style: none;
-  flex: 1 1 0;
-  min-height: 9rem;
 }
 #progress li {
   display: grid;
-  grid-template-columns: 1fr auto;
+  grid-template-columns: minmax(0, 1fr) auto;
   gap: 0 .5rem;
   padding: .3rem 0;
 }
-#progress li a,
+#progress li > a,
 #slowest a {
   color: inherit;
   text-decoration: none;
   overflow: hidden;
   text-overflow: ellipsis;
 }
-#progress li a:hover,
+#progress li > a:hover,
 #slowest a:hover {
   text-decoration: underline;
 }
@@ -987,6 +1776,49 @@ small {
   background: var(--line);
   border-radius: .25rem;
   overflow: hidden;
+}
+.bar .started {
+  opacity: .45;
+}
+.bar .failed {
+  min-width: 3px;
+}
+.bar .never {
+  background: repeating-linear-gradient(-45deg, var(--soft) 0 1px, transparent 1px 4px);
+}
+td > .bar {
+  min-width: 6rem;
+  margin-top: .45rem;
+}
+.pager {
+  display: flex;
+  flex-wrap: wrap;
+  gap: 0 1rem;
+  padding: .2rem 0;
+  color: var(--soft);
+}
+.failure {
+  padding-top: .5rem;
+  border-top: 1px solid var(--line);
+  overflow-wrap: anywhere;
+}
+/* The reversed direction keeps the last line in sight as lines are added. */
+.output {
+  display: flex;
+  flex-direction: column-reverse;
+  max-height: 30rem;
+  overflow: auto;
+}
+.output p {
+  display: grid;
+  grid-template-columns: min(14rem, 35%) minmax(0, 1fr);
+  gap: .8rem;
+  align-items: baseline;
+}
+.output small {
+  overflow: hidden;
+  text-overflow: ellipsis;
+  white-space: nowrap;
 }
 
 table {
@@ -1006,27 +1838,28 @@ th {
   font-weight: 500;
   white-space: nowrap;
 }
-th button {
-  all: unset;
-  cursor: pointer;
+th a {
+  color: inherit;
+  text-decoration: none;
 }
-th button:focus-visible {
-  outline: 2px solid var(--accent);
+.scroll :focus-visible {
+  outline-offset: -2px;
 }
-th[aria-sort="ascending"] button::after {
+th[aria-sort="ascending"] a::after {
   content: " ↑";
 }
-th[aria-sort="descending"] button::after {
+th[aria-sort="descending"] a::after {
   content: " ↓";
 }
 td a {
   overflow-wrap: anywhere;
 }
-#workers th {
+#workers-view th {
   white-space: normal;
   vertical-align: bottom;
 }
-#workers td {
+#workers-view .pager + .scroll td,
+.state {
   white-space: nowrap;
 }
 
@@ -1043,7 +1876,7 @@ label {
 }
 input,
 select,
-form button {
+button {
   max-width: 100%;
   font: inherit;
   padding: .3rem .5rem;
@@ -1053,12 +1886,19 @@ form button {
   border-radius: .35rem;
 }
 
+#profile {
+  padding: .1rem .5rem;
+  font-size: .8rem;
+  cursor: pointer;
+}
+
 .answer {
   font-size: 1.05rem;
+  overflow-wrap: anywhere;
 }
 dl {
   display: grid;
-  grid-template-columns: max-content 1fr;
+  grid-template-columns: fit-content(40%) minmax(0, 1fr);
   gap: .25rem 1.2rem;
 }
 dt {
@@ -1077,42 +1917,56 @@ code {
 .state {
   font-weight: 600;
 }
-.state.erred,
-.level.ERROR,
-.level.CRITICAL {
+.bad,
+[data-state="erred"],
+[data-state="failed"],
+[data-state="lost"],
+[data-state="died"],
+[data-level="ERROR"],
+[data-level="CRITICAL"] {
   color: var(--bad);
 }
-.state.memory,
-.state.processing {
+[data-state="memory"],
+[data-state="processing"],
+[data-state="finished"] {
   color: var(--good);
 }
-.state.waiting,
-.state.no-worker,
-.state.queued,
-.level.WARNING {
+.soon,
+.stderr,
+[data-state="waiting"],
+[data-state="no-worker"],
+[data-state="queued"],
+[data-level="WARNING"] {
   color: var(--accent);
 }
+[data-state="running"] {
+  color: var(--strong);
+}
 
-#graph {
+#graph-view {
   grid-template-rows: 1fr;
   align-content: stretch;
 }
-#graph canvas {
-  flex: 1;
+#graph-view canvas {
+  flex: 1 1 0;
   width: 100%;
   min-height: 60vh;
   cursor: pointer;
 }
+#graph-view.unloaded canvas,
+#graph-view.unloaded #graph-caption {
+  visibility: hidden;
+}
 
 @media (max-width: 60rem) {
-  #overview:not([hidden]) {
+  #overview-view:not([hidden]) {
     display: flex;
     flex-direction: column;
   }
-  #overview > .panel {
+  #overview-view > .panel {
     min-height: 17rem;
   }
-  #progress ul,
+  #progress .content,
   #slowest ol {
     flex: none;
     overflow: visible;
@@ -1137,7 +1991,50 @@ code {
     width: 100%;
   }
   nav a {
-    padding: .25rem .45rem;
+    flex: 1 0 22%;
+    padding: .85rem .3rem;
+    text-align: center;
+  }
+}
+
+/* On a phone, each row of a table is a block, so that nothing needs a sideways scroll. */
+@media (max-width: 40rem) {
+  table,
+  thead,
+  tbody {
+    display: block;
+  }
+  tr {
+    display: flex;
+    flex-wrap: wrap;
+    gap: .15rem 1rem;
+    padding: .5rem 0;
+    border-bottom: 1px solid var(--line);
+  }
+  th,
+  td {
+    min-width: 0;
+    padding: 0;
+    border: 0;
+    overflow-wrap: anywhere;
+  }
+  th a {
+    display: block;
+    padding: .3rem 0;
+    text-decoration: underline;
+  }
+  thead:not(:has(a)),
+  td:empty {
+    display: none;
+  }
+  td:first-child,
+  td:has(.bar) {
+    flex-basis: 100%;
+  }
+  td:not(:first-child, :has(.bar))::before {
+    content: attr(data-label) " ";
+    color: var(--soft);
+    font-size: .8rem;
   }
 }
 
@@ -1166,11 +2063,26 @@ export const PAGE_HTML: string = `<!doctype html>
     <link rel="stylesheet" href="page.css">
     <!-- Load all modules in parallel. -->
     <link rel="modulepreload" href="charts.js">
+    <link rel="modulepreload" href="connection.js">
+    <link rel="modulepreload" href="connections.js">
+    <link rel="modulepreload" href="ending.js">
     <link rel="modulepreload" href="graph.js">
+    <link rel="modulepreload" href="graph_layout.js">
+    <link rel="modulepreload" href="job.js">
+    <link rel="modulepreload" href="jobs.js">
+    <link rel="modulepreload" href="log.js">
     <link rel="modulepreload" href="overview.js">
-    <link rel="modulepreload" href="tables.js">
+    <link rel="modulepreload" href="profile.js">
+    <link rel="modulepreload" href="progress.js">
+    <link rel="modulepreload" href="requests.js">
+    <link rel="modulepreload" href="route.js">
+    <link rel="modulepreload" href="router.js">
+    <link rel="modulepreload" href="task.js">
     <link rel="modulepreload" href="task_stream.js">
+    <link rel="modulepreload" href="tasks.js">
     <link rel="modulepreload" href="tools.js">
+    <link rel="modulepreload" href="widgets.js">
+    <link rel="modulepreload" href="workers.js">
     <script src="uplot.js" defer></script>
     <script type="module" src="page.js"></script>
   </head>
@@ -1179,17 +2091,22 @@ export const PAGE_HTML: string = `<!doctype html>
       <h1>Dask <span id="address"></span></h1>
       <nav aria-label="Pages">
         <a href="#overview">Overview</a>
+        <a href="#jobs">Jobs</a>
         <a href="#workers">Workers</a>
         <a href="#tasks">Tasks</a>
         <a href="#graph">Graph</a>
         <a href="#log">Log</a>
         <a href="#links">Connections</a>
       </nav>
-      <p id="link" role="status">Connecting …</p>
+      <p id="status" role="status">Connecting …</p>
     </header>
-    <ul id="waiting" aria-label="Unrunnable tasks" hidden></ul>
-    <p id="trouble" role="alert" hidden></p>
-    <main id="overview" aria-label="Overview">
+    <aside aria-label="Notices">
+      <p id="notice" role="alert"></p>
+      <p id="stale" role="alert"></p>
+      <ul id="warnings"></ul>
+    </aside>
+    <!-- The ids differ from the URL's fragments, to which a browser would scroll. -->
+    <main id="overview-view" aria-label="Overview">
       <div id="figures"></div>
       <section id="stream" class="panel" aria-labelledby="stream-title">
         <div class="title">
@@ -1202,15 +2119,14 @@ export const PAGE_HTML: string = `<!doctype html>
         </div>
         <p class="note"></p>
         <div id="hint" hidden>
-          <p>No workers yet. Start one on each machine with:</p>
+          <p></p>
           <code></code>
         </div>
         <div class="chart"></div>
       </section>
       <section id="progress" class="panel" aria-labelledby="progress-title">
         <h2 id="progress-title">Progress</h2>
-        <p class="note"></p>
-        <ul class="scroll" tabindex="0" aria-labelledby="progress-title"></ul>
+        <div class="content scroll" tabindex="0" role="group" aria-labelledby="progress-title"></div>
       </section>
       <section id="memory" class="panel" aria-labelledby="memory-title">
         <h2 id="memory-title">Memory by worker</h2>
@@ -1223,26 +2139,53 @@ export const PAGE_HTML: string = `<!doctype html>
         <div class="chart"></div>
       </section>
       <section id="slowest" class="panel" aria-labelledby="slowest-title">
-        <h2 id="slowest-title">Slowest tasks</h2>
-        <p class="note"></p>
+        <div class="title">
+          <h2 id="slowest-title">Slowest tasks</h2>
+          <button id="profile" value="5">Profile for 5 s</button>
+        </div>
+        <p id="profile-outcome" class="note" role="status"></p>
+        <p id="slowest-note" class="note"></p>
         <ol class="scroll" tabindex="0" aria-labelledby="slowest-title"></ol>
       </section>
     </main>
-    <main id="workers" aria-labelledby="workers-title" hidden>
+    <main id="jobs-view" aria-labelledby="jobs-title" hidden>
       <div class="panel">
-        <h2 id="workers-title">Workers</h2>
-        <p class="note"></p>
-        <label>Name or address <input type="search" id="worker-filter"></label>
-        <div class="scroll" tabindex="0" role="region" aria-label="Table of workers">
-          <table></table>
-        </div>
+        <h2 id="jobs-title">Jobs</h2>
+        <form>
+          <label>State
+            <select name="state">
+              <option value="">any</option>
+              <option>running</option>
+              <option>finished</option>
+              <option>failed</option>
+              <option>cancelled</option>
+              <option>lost</option>
+            </select>
+          </label>
+        </form>
+        <div class="content"></div>
       </div>
     </main>
-    <main id="tasks" aria-labelledby="tasks-title" hidden>
+    <main id="job-view" aria-label="Job" hidden>
+      <div class="content panels"></div>
+    </main>
+    <main id="failures-view" aria-label="Failed tasks" hidden>
+      <div class="content panels"></div>
+    </main>
+    <main id="workers-view" aria-labelledby="workers-title" hidden>
+      <div class="panel">
+        <h2 id="workers-title">Workers</h2>
+        <form>
+          <label>Name or address <input type="search" name="text"></label>
+        </form>
+        <div class="content"></div>
+      </div>
+    </main>
+    <main id="tasks-view" aria-labelledby="tasks-title" hidden>
       <div class="panel">
         <h2 id="tasks-title">Tasks</h2>
         <form>
-          <label>Key <input type="search" name="text"></label>
+          <label>Key or function <input type="search" name="text"></label>
           <label>State
             <select name="state">
               <option value="">any</option>
@@ -1255,440 +2198,565 @@ export const PAGE_HTML: string = `<!doctype html>
               <option>released</option>
             </select>
           </label>
-          <button>Find</button>
         </form>
-        <div id="found" class="scroll" tabindex="0" role="region" aria-label="Search results"></div>
+        <div class="content"></div>
       </div>
     </main>
-    <main id="task" aria-label="Task" hidden></main>
-    <main id="graph" aria-labelledby="graph-title" hidden>
-      <section class="panel">
-        <h2 id="graph-title">Graph</h2>
-        <p class="note"></p>
-        <canvas role="img" aria-labelledby="graph-title"></canvas>
-      </section>
+    <main id="task-view" aria-label="Task" hidden>
+      <div class="content panels"></div>
     </main>
-    <main id="log" aria-labelledby="log-title" hidden>
-      <section class="panel">
+    <main id="graph-view" aria-labelledby="graph-title" hidden>
+      <div class="panel">
+        <h2 id="graph-title">Graph</h2>
+        <div class="content"></div>
+        <p id="graph-caption" class="note" aria-live="polite"></p>
+        <canvas tabindex="0" role="application"
+          aria-label="Nodes. Arrow keys select one, and Enter opens it"></canvas>
+      </div>
+    </main>
+    <main id="log-view" aria-labelledby="log-title" hidden>
+      <div class="panel">
         <h2 id="log-title">Log</h2>
         <form>
-          <label>Source <select name="source"></select></label>
-          <button>Refresh</button>
+          <label>Source <select name="source"><option value="">the scheduler</option></select></label>
         </form>
-        <div class="scroll" tabindex="0" role="region" aria-labelledby="log-title"></div>
-      </section>
+        <div class="content"></div>
+      </div>
     </main>
-    <main id="links" aria-labelledby="links-title" hidden>
-      <section class="panel">
-        <h2 id="links-title">Certificates and connections</h2>
-        <p class="note"></p>
-        <div class="scroll" tabindex="0" role="region" aria-labelledby="links-title"></div>
-      </section>
+    <main id="links-view" aria-label="Connections" hidden>
+      <div class="content panels"></div>
     </main>
   </body>
 </html>
 `;
 
 /** Content of `page.js`. */
-export const PAGE_JS: string = `/** Entry point of the dashboard: routes between views, and subscribes to the scheduler's event stream. */
+export const PAGE_JS: string = `/** Entry point of the dashboard: connects the scheduler's events to the views. */
 
-import { showGraph } from "./graph.js";
-import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
-import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { Connection } from "./connection.js";
+import { connectionsView } from "./connections.js";
+import { awaitEnding } from "./ending.js";
+import { graphView } from "./graph.js";
+import { failuresView, jobView } from "./job.js";
+import { jobsView } from "./jobs.js";
+import { logView } from "./log.js";
+import { addMoment, clearMoments, overviewView } from "./overview.js";
+import { offerProfile } from "./profile.js";
+import { Router } from "./router.js";
+import { taskView } from "./task.js";
 import { setOpenRuns } from "./task_stream.js";
-import { clockTime, select, setText } from "./tools.js";
+import { tasksView } from "./tasks.js";
+import { clockTime, counted, createElement, patch, select, setText, workerLabel } from "./tools.js";
+import { link } from "./widgets.js";
+import { workersView } from "./workers.js";
 
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
-/** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
-const FETCHED_VIEWS =
-  /** @type {Record<string, readonly [(rest: string, query: URLSearchParams) => Promise<void>, number]>} */ ({
-    graph: [showGraph, 2000],
-    tasks: [(_, query) => showTasks(query), 0],
-    task: [showTask, 2000],
-    log: [showLog, 0],
-    links: [showLinks, 10_000],
-  });
+/** Seconds for which the death of a worker is announced above every view. */
+const DEATH_SECONDS = 300;
 
-/** @type {Present | undefined} */
-let present;
-const errorBanner = select("#trouble");
-let shown = "overview";
-/** @type {ReturnType<typeof setTimeout> | undefined} */
-let timer;
-
-/** Shows the view that the URL's fragment names. */
-async function route() {
-  clearTimeout(timer);
-  const [place = "", search = ""] = location.hash.slice(1).split("?");
-  const [name = "", ...rest] = place.split("/");
-  shown = document.querySelector(\`main#\${CSS.escape(name || "overview")}\`) === null
-    ? "overview"
-    : name || "overview";
-  for (const main of document.querySelectorAll("main")) main.hidden = main.id !== shown;
-  for (const link of document.querySelectorAll("nav a")) {
-    const isHere = link.getAttribute("href") === \`#\${shown === "task" ? "tasks" : shown}\`;
-    if (isHere) link.setAttribute("aria-current", "page");
-    else link.removeAttribute("aria-current");
-  }
-  draw();
-  listenIfNeeded();
-  const [show, pause] = FETCHED_VIEWS[shown] ?? [];
-  if (show === undefined) return;
-  const here = location.hash;
-  /** @param {string} text */
-  const showError = (text) => {
-    if (here !== location.hash) return;
-    setText(errorBanner, text);
-    errorBanner.hidden = text === "";
-  };
-  if (!document.hidden) {
-    await Promise.resolve(rest.join("/"))
-      .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
-      .then(
-        () => showError(""),
-        (/** @type {Error} */ { message }) => showError(\`Can't load this view: \${message}\`),
-      );
-  }
-  if (pause && here === location.hash) timer = setTimeout(route, pause);
-}
-
-function draw() {
-  if (document.hidden) return;
-  if (present !== undefined) drawWaiting(present);
-  if (shown === "overview") {
-    drawMoments();
-    if (present !== undefined) drawPresent(present);
-  } else if (shown === "workers") drawWorkers(present);
-  else if (shown === "log" && present !== undefined) drawLogSources(present);
-}
-
-let frame = 0;
-
-/** Schedules one redraw for all events that arrive in the same frame. */
-function drawSoon() {
-  cancelAnimationFrame(frame);
-  frame = requestAnimationFrame(draw);
-}
-
-addEventListener("hashchange", () => {
-  errorBanner.hidden = true;
-  void route();
+const router = new Router({
+  overview: overviewView,
+  jobs: jobsView,
+  job: jobView,
+  failures: failuresView,
+  workers: workersView,
+  tasks: tasksView,
+  task: taskView,
+  graph: graphView,
+  log: logView,
+  links: connectionsView,
 });
-document.addEventListener("visibilitychange", () => void route());
 
-const link = select("#link");
+/** Identifies the run of the scheduler. With a journal, its id survives a restart. */
 let scheduler = "";
 let lastSampleTime = 0;
-/** Milliseconds before the page reconnects after the event stream was closed. */
-const RECONNECT_MS = 3000;
 
-/** @type {EventSource | undefined} */
-let stream;
-
-/**
- * Opens or closes the event stream. A browser allows six connections per host, and the stream occupies one.
- * So a hidden tab closes it. The scheduler sends the missed samples when the tab is shown again.
- */
-function listenIfNeeded() {
-  const isNeeded = !document.hidden;
-  if (isNeeded && (stream === undefined || stream.readyState === EventSource.CLOSED)) stream = listen();
-  if (isNeeded || stream === undefined) return;
-  stream.close();
-  stream = undefined;
-  link.className = "";
-  setText(link, "Connecting …");
-}
-
-function listen() {
-  const events = new EventSource("events");
-  events.addEventListener("scheduler", ({ data }) => {
-    const { id, address } = JSON.parse(data);
-    if (id !== scheduler) { // the scheduler was restarted
+const connection = new Connection({
+  scheduler(/** @type {{ id: string, address: string, started: number }} */ { id, address, started }) {
+    if (\`\${id} \${started}\` !== scheduler) {
       clearMoments();
       lastSampleTime = 0;
     }
-    scheduler = id;
+    scheduler = \`\${id} \${started}\`;
     setText(select("#address"), address);
     document.title = \`Dask \${address}\`;
-  });
-  events.addEventListener("moment", ({ data }) => {
-    const moment = JSON.parse(data);
+  },
+  moment(/** @type {Moment} */ moment) {
     if (moment.time <= lastSampleTime) return; // a new stream replays earlier samples
     lastSampleTime = moment.time;
     addMoment(moment);
-    drawSoon(); // with hundreds of workers, most samples come without a "present" event
-  });
-  events.addEventListener("present", ({ data }) => {
-    present = /** @type {Present} */ (JSON.parse(data));
+    router.update(); // with hundreds of workers, most samples come without a "present" event
+  },
+  present(/** @type {Present} */ present) {
     setOpenRuns(present);
-    link.className = "live";
-    setText(link, "Live");
-    drawSoon();
-  });
-  events.addEventListener("error", async () => {
-    // Browsers reconnect automatically, but not all of them after every kind of error.
-    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, RECONNECT_MS);
-    link.className = "lost";
-    const reason = await refusal();
-    const since = lastSampleTime > 0 ? \` since \${clockTime(lastSampleTime)}\` : "";
-    const lost = \`No answer\${since}. The scheduler is gone, or no longer accepts the certificate\`;
-    setText(link, reason ?? lost);
-  });
-  return events;
-}
+    patch(select("#warnings"), ...warnings(present));
+    router.update(present);
+  },
+});
 
-/** Returns the status to show after a stream error; undefined if the scheduler does not answer at all. */
-async function refusal() {
-  try {
-    const response = await fetch("health");
-    if (response.status === 502) return undefined; // from a proxy that can't reach the scheduler
-    return response.ok ? "Connecting …" : \`Refused: \${(await response.text()).trim()}\`;
-  } catch {
-    return undefined;
-  }
-}
+awaitEnding(() => router.targets, (state) => {
+  connection.finish(state);
+  router.finish(state.replies);
+});
+offerProfile();
 
-void route();
+/**
+ * Returns the lines that appear above every view: tasks that can't run, and workers that died lately.
+ *
+ * @param {Present} present
+ */
+function warnings({ time, waiting, departed }) {
+  const lines = waiting.map(({ tasks, graphs, reason }) => {
+    return createElement("li", {}, \`\${counted(tasks + graphs, "task")} can't run: \${reason}\`);
+  });
+  const [last, ...earlier] = departed.filter((one) => one.hasDied && one.time > time - DEATH_SECONDS);
+  if (last === undefined) return lines;
+  const death = \`\${workerLabel(last.name)} died at \${clockTime(last.time)}: \${last.reason}\`;
+  const more = earlier.length === 0 ? [] : [". ", link("#workers", \`\${earlier.length} more died before\`)];
+  return [...lines, createElement("li", {}, death, ...more)];
+}
 `;
 
-/** Content of `tables.js`. */
-export const TABLES_JS: string = `/** The dashboard's table views: workers, task search, task details, logs, and connections. */
+/** Content of `profile.js`. */
+export const PROFILE_JS: string = `/** The button that samples the running tasks, and downloads the profile. */
 
-import {
-  bytes,
-  clockTime,
-  compareNames,
-  counted,
-  createElement,
-  fetchJson,
-  number,
-  seconds,
-  select,
-  setText,
-} from "./tools.js";
+import { target } from "./route.js";
+import { createElement, select, setText } from "./tools.js";
+
+const [button, outcome] = [/** @type {HTMLButtonElement} */ (select("#profile")), select("#profile-outcome")];
+
+/** Makes the button work. */
+export function offerProfile() {
+  button.addEventListener("click", async () => {
+    button.disabled = true;
+    show("Sampling the running tasks …");
+    try {
+      show(await download());
+    } catch (error) {
+      show(\`No profile: \${/** @type {Error} */ (error).message}\`, "bad");
+    }
+    button.disabled = false;
+  });
+}
+
+/** Returns what to tell the user. */
+async function download() {
+  const response = await fetch(target("profile", { seconds: button.value }), {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+  });
+  if (!response.ok) throw new Error((await response.text()).trim());
+  const { profile, notes } = /** @type {{ profile: unknown, notes: string[] }} */ (await response.json());
+  const name = \`dask-\${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.cpuprofile\`;
+  const url = URL.createObjectURL(new Blob([JSON.stringify(profile)], { type: "application/octet-stream" }));
+  createElement("a", { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 60_000); // the download reads it after \`click\` has returned
+  return [\`Saved \${name}, for Chrome's DevTools or VS Code\`, ...notes].join(". ");
+}
+
+/**
+ * @param {string} text
+ * @param {string} [style]
+ */
+function show(text, style = "") {
+  setText(outcome, text);
+  outcome.className = \`note \${style}\`;
+}
+`;
+
+/** Content of `progress.js`. */
+export const PROGRESS_JS: string = `/** Shows the task counts of a job, or of one of its functions, in the same way in every view. */
+
+import { href } from "./route.js";
+import { counted, createElement, number } from "./tools.js";
+import { link } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").TaskCounts} TaskCounts */
+
+/** @param {TaskCounts} counts */
+export function totalOf({ pending, done, failed, skipped, cancelled }) {
+  return pending + done + failed + skipped + cancelled;
+}
+
+/**
+ * Returns a text such as "20 of 100".
+ *
+ * @param {TaskCounts} counts
+ */
+export function doneText(counts) {
+  return \`\${number(counts.done)} of \${number(totalOf(counts))}\`;
+}
+
+/**
+ * Returns a progress bar. Tasks that will never run fill it from the right.
+ *
+ * @param {TaskCounts & { running?: number }} counts
+ * @param {string} colour Colour of the tasks that succeeded.
+ */
+export function progressBar(counts, colour) {
+  const { pending, done, failed, skipped, cancelled, running = 0 } = counts;
+  /** @type {(count: number, style: string, background?: string) => HTMLElement} */
+  const part = (count, style, background = "") =>
+    createElement("i", { class: count > 0 ? style : "none", style: \`flex-grow: \${count}; \${background}\` });
+  return createElement(
+    "span",
+    { class: "bar" },
+    part(done, "done", \`background: \${colour}\`),
+    part(failed, "failed"),
+    part(running, "started", \`background: \${colour}\`),
+    part(Math.max(pending - running, 0), "pending"),
+    part(skipped + cancelled, "never"),
+  );
+}
+
+/**
+ * Returns the link to failed tasks with their errors.
+ *
+ * @param {string} text
+ * @param {string} job
+ * @param {string} name Name of the function; empty for all.
+ */
+export function failuresLink(text, job, name) {
+  return link(href("failures", job, { function: name }), text, "bad");
+}
+
+/**
+ * Describes the tasks and attempts that did not succeed, as parts of a sentence.
+ *
+ * @param {TaskCounts} counts
+ * @param {string} job
+ * @param {string} name Name of the function; empty for all.
+ */
+export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
+  return [
+    failed > 0 && failuresLink(\`\${number(failed)} failed\`, job, name),
+    skipped > 0 && \`\${number(skipped)} skipped\`,
+    cancelled > 0 && \`\${number(cancelled)} cancelled\`,
+    retried > 0 && \`\${counted(retried, "attempt")} retried\`,
+  ];
+}
+`;
+
+/** Content of `requests.js`. */
+export const REQUESTS_JS: string = `/** Fetches the data of views from the scheduler. */
+
+/** Milliseconds after which a request counts as unanswered. */
+const TIMEOUT_MS = 15_000;
+
+/**
+ * The parsed answer to a request; or, if the certificate may not read it, the scheduler's explanation.
+ *
+ * @template [Value=unknown]
+ * @typedef {{ value: Value, refusal?: undefined } | { value?: undefined, refusal: string }} Reply
+ */
+
+/**
+ * Requests a JSON route. Throws the response's text for any failure but a lack of access.
+ *
+ * @param {string} target
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Reply>}
+ */
+export async function request(target, signal) {
+  const timeout = AbortSignal.timeout(TIMEOUT_MS);
+  const response = await fetch(target, { signal: AbortSignal.any(signal ? [signal, timeout] : [timeout]) })
+    .catch((cause) => {
+      throw new Error("There was no answer", { cause });
+    });
+  if (response.ok) return { value: await response.json() };
+  const text = (await response.text()).trim();
+  if (response.status === 403) return { refusal: text };
+  throw new Error(text);
+}
+
+/**
+ * Returns the value of a reply without which a view can show nothing. Throws the refusal.
+ *
+ * @template Value
+ * @param {Reply<Value>} reply
+ */
+export function required(reply) {
+  if (reply.refusal !== undefined) throw new Error(reply.refusal);
+  return reply.value;
+}
+`;
+
+/** Content of `route.js`. */
+export const ROUTE_JS: string = `/** The page's state as a URL fragment: \`#view/subject?name=value\`. Views keep no other state. */
+
+/**
+ * @typedef {object} Route
+ * @property {string} view Name of the view.
+ * @property {string} subject What the view shows, such as the key of a task; may be empty.
+ * @property {Readonly<Record<string, string>>} query Filters, order and page; none is empty.
+ */
+
+/**
+ * @param {string} fragment With the leading \`#\`.
+ * @returns {Route}
+ */
+export function parseRoute(fragment) {
+  const [, view = "", subject = "", search = ""] = /^#?([^/?]*)\\/?([^?]*)\\??(.*)$/s.exec(fragment) ?? [];
+  const query = Object.fromEntries(new URLSearchParams(search));
+  try {
+    return { view, subject: decodeURIComponent(subject), query };
+  } catch {
+    return { view, subject, query }; // typed by hand, with a bare "%"
+  }
+}
+
+/**
+ * Returns the fragment of a view.
+ *
+ * @param {string} view
+ * @param {string} subject
+ * @param {Route["query"]} [query]
+ */
+export function href(view, subject, query = {}) {
+  return \`#\${view}\${subject && \`/\${encodeURIComponent(subject)}\`}\${searchOf(query)}\`;
+}
+
+/**
+ * Returns the fragment of a route with other parameters. It leads to the first page, unless one is given.
+ *
+ * @param {Route} route
+ * @param {Route["query"]} changes An empty value removes the parameter.
+ */
+export function changed({ view, subject, query }, changes) {
+  return href(view, subject, { ...query, page: "", ...changes });
+}
+
+/**
+ * Returns the path of one of the scheduler's JSON routes.
+ *
+ * @param {string} name
+ * @param {Route["query"]} [query]
+ */
+export function target(name, query = {}) {
+  return \`dashboard/\${name}.json\${searchOf(query)}\`;
+}
+
+/** @param {Route["query"]} query */
+function searchOf(query) {
+  const given = Object.entries(query).filter(([, value]) => value !== "");
+  return given.length === 0 ? "" : \`?\${new URLSearchParams(given)}\`;
+}
+`;
+
+/** Content of `router.js`. */
+export const ROUTER_JS: string = `/**
+ * Shows the view that the URL names, and keeps it up to date. All views follow these rules:
+ *
+ * - A view is a function of the URL, of the replies to its requests, and of the latest snapshot.
+ * - Replies are dropped when the URL asks for others, so a view never shows the data of another URL.
+ * - Requests are repeated while the view is visible. If that fails, the view is marked as stale.
+ * - The fields of a form are the URL's parameters with the same names.
+ */
+
+import { request } from "./requests.js";
+import { changed, parseRoute } from "./route.js";
+import { clockTime, createElement, patch, select, setText } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
-/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
+/** @typedef {import("./requests.js").Reply} Reply */
+/** @typedef {import("./route.js").Route} Route */
+
+/**
+ * @template {readonly (Reply | undefined)[]} [Replies=[]]
+ * @typedef {object} View
+ * @property {string} [tab] The view whose tab is highlighted. Default: its own.
+ * @property {(route: Route) => string[]} [requests] Returns the paths whose replies \`render\` needs.
+ * @property {(route: Route, replies: Replies) => string | undefined} [slowRequest] Returns a path that is too
+ *   costly to repeat. It is requested once, and its reply follows the others when it has arrived.
+ * @property {(
+ *   route: Route, replies: Replies, present: Present | undefined
+ * ) => import("./tools.js").Child[]} render Returns the children of the view's \`.content\` element.
+ */
+
+/** Milliseconds from a view's replies to its next requests. */
+const REFRESH_MS = 1500;
+/** Milliseconds from a keystroke in a form to the request. */
+const TYPING_MS = 200;
+
+const NOT_KEPT = "The program has ended, and this view was not kept. Jobs has its counts, errors and output.";
+
+/** Switches between views, and refreshes the current one. */
+export class Router {
+  #views;
+  #route = parseRoute("");
+  /** The current view's requests. */
+  #targets = /** @type {string[]} */ ([]);
+  /** Their latest replies, and the time of those in seconds since the epoch. */
+  #loaded = /** @type {{ replies: Reply[], time: number } | undefined} */ (undefined);
+  /** The reply to the view's slow request; an empty list while it is awaited, undefined if none was made. */
+  #slow = /** @type {Reply[] | undefined} */ (undefined);
+  /** Why the latest requests failed; empty if they did not. */
+  #failure = "";
+  #refreshing = new AbortController();
+  #present = /** @type {Present | undefined} */ (undefined);
+  /** The replies by path that were kept when the program ended; undefined before that. */
+  #final = /** @type {Record<string, Reply> | undefined} */ (undefined);
+  #frame = 0;
+
+  /** @param {Readonly<Record<string, View<never>>>} views By name. The first is the default. */
+  constructor(views) {
+    this.#views = views;
+    addEventListener("hashchange", () => this.#navigate(0));
+    document.addEventListener("visibilitychange", () => this.#refreshFrom(0));
+    document.addEventListener("submit", (event) => event.preventDefault());
+    document.addEventListener("input", ({ target }) => {
+      const { name, value } = /** @type {HTMLInputElement} */ (target);
+      history.replaceState(null, "", changed(this.#route, { [name]: value }));
+      this.#navigate(TYPING_MS);
+    });
+    this.#navigate(0);
+  }
+
+  /** The paths that the current view needs. */
+  get targets() {
+    return this.#targets;
+  }
+
+  /**
+   * Redraws the view, once for all calls in a frame.
+   *
+   * @param {Present} [present] A new snapshot.
+   */
+  update(present = this.#present) {
+    this.#present = present;
+    cancelAnimationFrame(this.#frame);
+    this.#frame = requestAnimationFrame(() => this.#draw());
+  }
+
+  /**
+   * Stops requesting data, and answers all views from \`replies\`.
+   *
+   * @param {Record<string, Reply>} replies
+   */
+  finish(replies) {
+    this.#final = replies;
+    this.#refreshFrom(0);
+  }
+
+  get #view() {
+    return /** @type {View<never>} */ (this.#views[this.#route.view]);
+  }
+
+  /** @param {number} delayMs */
+  #navigate(delayMs) {
+    const [before, route] = [this.#route, parseRoute(location.hash)];
+    const [first = ""] = Object.keys(this.#views);
+    const { view, subject } = this.#route = Object.hasOwn(this.#views, route.view)
+      ? route
+      : { ...route, view: first };
+    for (const main of document.querySelectorAll("main")) main.hidden = main.id !== \`\${view}-view\`;
+    for (const link of document.querySelectorAll("nav a")) {
+      link.ariaCurrent = link.getAttribute("href") === \`#\${this.#view.tab ?? view}\` ? "page" : null;
+    }
+    if (view !== before.view || subject !== before.subject) scrollTo(0, 0);
+    const targets = this.#view.requests?.(this.#route) ?? [];
+    if (view === before.view && targets.join() === this.#targets.join()) return this.#draw();
+    [this.#targets, this.#loaded, this.#failure] = [targets, undefined, ""];
+    this.#refreshFrom(delayMs);
+  }
+
+  /**
+   * Restarts the requests of the current view.
+   *
+   * @param {number} delayMs
+   */
+  #refreshFrom(delayMs) {
+    this.#refreshing.abort();
+    const { signal } = this.#refreshing = new AbortController();
+    this.#slow = this.#final && [{ refusal: "The program has ended" }];
+    const kept = this.#targets.flatMap((target) => this.#final?.[target] ?? []);
+    if (this.#final !== undefined || this.#targets.length === 0) {
+      this.#loaded = kept.length === this.#targets.length ? { replies: kept, time: 0 } : undefined;
+      this.#failure = "";
+    } else if (!document.hidden) setTimeout(() => this.#refresh(signal), delayMs);
+    this.#draw();
+  }
+
+  /** @param {AbortSignal} signal */
+  async #refresh(signal) {
+    if (signal.aborted) return;
+    try {
+      const replies = await Promise.all(this.#targets.map((target) => request(target, signal)));
+      if (signal.aborted) return;
+      [this.#loaded, this.#failure] = [{ replies, time: Date.now() / 1000 }, ""];
+      void this.#requestSlow(replies, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#failure = /** @type {Error} */ (error).message;
+    }
+    setTimeout(() => this.#refresh(signal), REFRESH_MS);
+    this.#draw();
+  }
+
+  /**
+   * @param {Reply[]} replies
+   * @param {AbortSignal} signal
+   */
+  async #requestSlow(replies, signal) {
+    const target = this.#view.slowRequest?.(this.#route, /** @type {never} */ (replies));
+    if (target === undefined) this.#slow = undefined;
+    if (target === undefined || this.#slow !== undefined) return;
+    const slow = this.#slow = /** @type {Reply[]} */ ([]);
+    slow.push(
+      await request(target, signal).catch((/** @type {Error} */ error) => ({ refusal: error.message })),
+    );
+    this.#draw();
+  }
+
+  #draw() {
+    if (document.hidden) return;
+    const main = select(\`#\${this.#route.view}-view\`);
+    const [loaded, failure] = [this.#loaded, this.#failure];
+    const content = select(".content", main);
+    const say = (/** @type {string} */ text) => patch(content, createElement("p", { class: "empty" }, text));
+    if (loaded !== undefined) {
+      try {
+        const slow = this.#view.slowRequest === undefined ? [] : this.#slow ?? [];
+        const replies = /** @type {never} */ ([...loaded.replies, ...slow]);
+        patch(content, ...this.#view.render(this.#route, replies, this.#present));
+      } catch (error) {
+        say(\`Can't show this view: \${/** @type {Error} */ (error).message}\`);
+      }
+    } else if (this.#final !== undefined) say(NOT_KEPT);
+    else say(failure === "" ? "Loading …" : \`Can't load this view: \${failure}\`);
+    main.classList.toggle("unloaded", loaded === undefined);
+    const isStale = loaded !== undefined && failure !== "";
+    main.classList.toggle("stale", isStale);
+    setText(select("#stale"), isStale ? \`This view is from \${clockTime(loaded.time)}: \${failure}\` : "");
+    for (const field of main.querySelectorAll("[name]")) {
+      const [input, value] = [/** @type {HTMLInputElement} */ (field), this.#route.query];
+      if (input.value !== (value[input.name] ?? "")) input.value = value[input.name] ?? "";
+    }
+  }
+}
+`;
+
+/** Content of `task.js`. */
+export const TASK_JS: string = `/** The page of one task: why it is in its state, its error and input, its neighbours and its history. */
+
+import { required } from "./requests.js";
+import { href, target } from "./route.js";
+import { bytes, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
+import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
+
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskPage} TaskPage */
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").RelatedTasks} RelatedTasks */
-/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/monitoring/cluster_info.ts").ConnectionInfo} ConnectionInfo */
+/** @typedef {import("../../../protocol/messages/requests/debugging.ts").FailureReport} FailureReport */
 /** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
-/** @typedef {import("./tools.js").Child} Child */
-
-/** Maximum number of worker rows. The filter finds the others. */
-const ROWS = 200;
-
 /**
- * @param {readonly string[]} heads
- * @param {readonly (readonly Child[])[]} rows
+ * @template Value
+ * @typedef {import("./requests.js").Reply<Value>} Reply
  */
-function table(heads, rows) {
-  return createElement(
-    "table",
-    {},
-    createElement(
-      "thead",
-      {},
-      createElement("tr", {}, ...heads.map((head) => createElement("th", { scope: "col" }, head))),
-    ),
-    createElement(
-      "tbody",
-      {},
-      ...rows.map((row) => createElement("tr", {}, ...row.map((cell) => createElement("td", {}, cell)))),
-    ),
-  );
-}
-
-/**
- * @type {readonly [
- *   string, keyof Present["workers"], (value: never, workers: Present["workers"], i: number) => string
- * ][]}
- */
-const COLUMNS = [
-  ["Name", "name", (/** @type {string} */ name) => name],
-  ["Status", "status", (/** @type {string} */ status) => status],
-  ["Threads", "threads", number],
-  ["Tasks", "processing", (_, workers, i) => taskCounts(workers, i)],
-  ["Work assigned", "occupancy", seconds],
-  ["CPU", "cpu", (/** @type {number} */ cpu) => \`\${number(cpu)} %\`],
-  ["Memory", "managed", (_, workers, i) => {
-    const limit = workers.limit[i];
-    return \`\${bytes(memoryOf(workers, i))}\${limit ? \` of \${bytes(limit)}\` : ""}\`;
-  }],
-  ["Results", "results", number],
-  ["On disk", "spilled", bytes],
-  ["Data fetched", "fetched", bytes],
-  ["Tasks handed over", "returned", number],
-  ["Last seen", "silence", (/** @type {number} */ silence) => \`\${seconds(silence)} ago\`],
-  ["Address", "address", (/** @type {string} */ address) => address],
-];
-
-/**
- * @param {Present["workers"]} workers
- * @param {number} i
- */
-function memoryOf({ managed, unmanaged, recent }, i) {
-  return (managed[i] ?? 0) + (unmanaged[i] ?? 0) + (recent[i] ?? 0);
-}
-
-/**
- * Describes the tasks that are assigned to a worker.
- *
- * @param {Present["workers"]} workers
- * @param {number} i
- */
-export function taskCounts({ processing, running }, i) {
-  const next = (processing[i] ?? 0) - (running[i] ?? 0);
-  return \`\${number(running[i] ?? 0)} running\${next > 0 ? \`, \${number(next)} next in line\` : ""}\`;
-}
-
-/**
- * Compares two workers by what the sorted column shows.
- *
- * @param {Present["workers"]} workers
- * @param {number} a
- * @param {number} b
- */
-function order(workers, a, b) {
-  if (sortedBy === "managed") return memoryOf(workers, a) - memoryOf(workers, b);
-  const [left, right] = [workers[sortedBy][a], workers[sortedBy][b]];
-  if (typeof left === "number" && typeof right === "number") return left - right;
-  return compareNames(String(left), String(right));
-}
-
-/** @type {keyof Present["workers"]} */
-let sortedBy = "name";
-let isDescending = false;
-/** @type {Present | undefined} */
-let latest;
-
-const workerTable = /** @type {HTMLTableElement} */ (select("#workers table"));
-const filter = /** @type {HTMLInputElement} */ (select("#worker-filter"));
-const workerBody = createElement("tbody");
-const heads = COLUMNS.map(([head, column]) => {
-  const button = createElement("button", {}, head);
-  button.addEventListener("click", () => {
-    isDescending = sortedBy === column ? !isDescending : column !== "name";
-    sortedBy = column;
-    drawWorkers();
-  });
-  return createElement("th", { scope: "col" }, button);
-});
-workerTable.append(createElement("thead", {}, createElement("tr", {}, ...heads)), workerBody);
-filter.addEventListener("input", () => drawWorkers());
-
-/** @param {Present} [present] */
-export function drawWorkers(present = latest) {
-  latest = present;
-  if (present === undefined) return;
-  const { workers, workerCount } = present;
-  const among = workerCount > workers.name.length
-    ? \` among the first \${number(workers.name.length)} of \${number(workerCount)}\`
-    : "";
-  const first = \`; showing the first \${ROWS}\`;
-  const text = filter.value.toLowerCase();
-  const found = [...workers.name.keys()]
-    .filter((i) => \`\${workers.name[i]} \${workers.address[i]}\`.toLowerCase().includes(text))
-    .sort((a, b) => order(workers, a, b) * (isDescending ? -1 : 1));
-  setText(
-    select("#workers .note"),
-    workers.name.length === 0
-      ? "No workers yet"
-      : \`\${counted(found.length, "worker")}\${among}\${found.length > ROWS ? first : ""}\`,
-  );
-  heads.forEach((head, i) => {
-    const isSorted = COLUMNS[i]?.[1] === sortedBy;
-    head.setAttribute("aria-sort", isSorted ? isDescending ? "descending" : "ascending" : "none");
-  });
-  // Reuse the rows: rebuilding the table every second would clear the user's text selection.
-  const rows = found.slice(0, ROWS);
-  while (workerBody.rows.length > rows.length) workerBody.deleteRow(-1);
-  while (workerBody.rows.length < rows.length) {
-    workerBody.append(createElement("tr", {}, ...COLUMNS.map(() => createElement("td"))));
-  }
-  rows.forEach((i, at) => {
-    COLUMNS.forEach(([, column, text], cell) => {
-      const element = workerBody.rows[at]?.cells[cell];
-      if (element === undefined) return;
-      const value = text(/** @type {never} */ (workers[column][i]), workers, i);
-      if (column === "name") {
-        writeLink(element, value, \`#tasks?worker=\${encodeURIComponent(workers.address[i] ?? "")}\`);
-      } else setText(element, value);
-    });
-  });
-}
-
-/**
- * @param {HTMLElement} cell
- * @param {string} text
- * @param {string} href
- */
-function writeLink(cell, text, href) {
-  const link = cell.querySelector("a") ?? createElement("a");
-  if (link.parentElement === null) cell.append(link);
-  setText(link, text);
-  if (link.getAttribute("href") !== href) link.setAttribute("href", href);
-}
-
-const taskForm = /** @type {HTMLFormElement} */ (select("#tasks form"));
-taskForm.addEventListener("submit", (event) => {
-  event.preventDefault();
-  const { text, state } = Object.fromEntries(new FormData(taskForm));
-  const before = location.hash;
-  location.hash = \`tasks?\${new URLSearchParams({ text: String(text), state: String(state) })}\`;
-  if (location.hash === before) dispatchEvent(new Event("hashchange")); // repeat the same search
-});
-
-/** @param {URLSearchParams} query */
-export async function showTasks(query) {
-  for (const name of ["text", "state"]) {
-    const field = /** @type {HTMLInputElement} */ (taskForm.elements.namedItem(name));
-    field.value = query.get(name) ?? "";
-  }
-  const worker = query.get("worker");
-  const { tasks, isPart } = /** @type {TaskList} */ (await fetchJson("tasks", Object.fromEntries(query)));
-  const where = worker === null ? "" : \` on \${worker}\`;
-  select("#found").replaceChildren(
-    createElement(
-      "p",
-      {},
-      tasks.length === 0
-        ? isPart
-          ? \`None found\${where}, but there are too many tasks to search them all: select a state, or enter the whole key\`
-          : \`No such task\${where}\`
-        : \`\${isPart ? "The first " : ""}\${counted(tasks.length, "task")}\${where}\`,
-    ),
-    ...tasks.length === 0 ? [] : [table(
-      ["Key", "State", "Worker", "Size"],
-      tasks.map(({ key, text, state, worker, nbytes }) => [
-        taskLink(key, text),
-        stateMark(state),
-        worker,
-        nbytes < 0 ? "" : bytes(nbytes),
-      ]),
-    )],
-  );
-}
-
-/**
- * @param {string} key
- * @param {string} text
- */
-function taskLink(key, text) {
-  return createElement("a", { href: \`#task/\${encodeURIComponent(key)}\` }, text);
-}
-
-/** @param {string | null} state */
-function stateMark(state) {
-  return createElement("span", { class: \`state \${state}\` }, state ?? "unknown");
-}
 
 /** Labels of the task fields that are shown. */
-const TASK_FIELDS = /** @type {Record<string, string>} */ ({
-  prefix: "Function",
-  nbytes: "Result size",
+const TASK_FIELDS = {
   processing_on: "Assigned to",
   priority: "Priority",
   retries: "Retries left",
@@ -1697,215 +2765,111 @@ const TASK_FIELDS = /** @type {Record<string, string>} */ ({
   exception_blame: "Failed because of",
   worker_restrictions: "Worker restrictions",
   resource_restrictions: "Resources",
-});
+};
 
-/** The data last rendered on the task page. Re-rendering unchanged data would reset the scroll position. */
-let renderedData = "";
+/**
+ * @type {import("./router.js").View<
+ *   [Reply<TaskPage>, Reply<RemoteErrorInfo | string | null>, input?: Reply<FailureReport | null>]
+ * >}
+ */
+export const taskView = {
+  tab: "tasks",
+  requests: ({ subject: key }) => [target("task", { key }), target("error", { key })],
+  slowRequest: ({ subject: key }, [page]) =>
+    page.value?.explanation.state === "erred" ? target("input", { key }) : undefined,
+  render(_, [reply, error, input]) {
+    const page = required(reply);
+    const { explanation: { key, state, blockers, workers }, story } = page;
+    const blocking = blockers.map((one, i) => {
+      return [taskLink(one.key, page.blockerTexts[i] ?? ""), stateMark(one.state ?? "unknown"), one.reason];
+    });
+    const history = story.map(([time, from, to, why]) => [dateTime(time), from, to, why]);
+    return [
+      summary(page),
+      page.hasFailed && panel("Error", error.value ? pre(errorText(error.value)) : note(error.refusal)),
+      state === "erred" && panel("Input", ...inputOf(input)),
+      listPanel("Blocked by", ["Key", "State", "Reason"], blocking),
+      listPanel("Candidate workers", ["Worker", "Status"], Object.entries(workers)),
+      related("Dependencies", page.dependencies, href("tasks", "", { neededBy: key })),
+      related("Dependents", page.dependents, href("tasks", "", { needs: key })),
+      listPanel("History", ["Time", "From", "To", "Cause"], history),
+    ];
+  },
+};
 
-/** @param {string} key */
-export async function showTask(key) {
-  const page = /** @type {TaskPage} */ (await fetchJson("task", { key }));
-  const text = key + JSON.stringify(page);
-  if (text === renderedData) return;
-  renderedData = text;
-  const { explanation, facts, clients, holders, dependencies, dependents, story } = page;
-  const { state, reason, blockers, workers } = explanation;
-  const listed = Object.entries(TASK_FIELDS).map(([name, text]) => {
-    const value = facts[name] || "";
-    return [text, name === "nbytes" && value !== "" ? bytes(Number(value)) : String(value)];
-  });
-  select("#task").replaceChildren(
+/** @param {TaskPage} page */
+function summary(
+  { text, explanation: { state, reason }, facts: fields, jobs, run, clients, holders, hasFailed },
+) {
+  const why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
+  return panel(
+    text,
     createElement(
-      "section",
-      { class: "panel" },
-      createElement("h2", {}, page.text),
-      createElement("p", { class: "answer" }, stateMark(state), \` \${reason}\`),
-      createElement(
-        "dl",
-        {},
-        ...[...listed, ["Workers with data", holders.join(", ")], ["Wanted by", clients.join(", ")]]
-          .flatMap(([text, value]) =>
-            value ? [createElement("dt", {}, text), createElement("dd", {}, value)] : []
-          ),
-      ),
+      "p",
+      { class: "answer" },
+      stateMark(state ?? (hasFailed ? "erred" : "forgotten")),
+      \`: \${why}\`,
     ),
-    state === "erred" ? await errorPanel(key) : "",
-    blockers.length === 0 ? "" : panel(
-      "Blocked by",
-      table(
-        ["Key", "State", "Reason"],
-        blockers.map((
-          one,
-          i,
-        ) => [taskLink(one.key, page.blockerTexts[i] ?? ""), stateMark(one.state), one.reason]),
-      ),
-    ),
-    Object.keys(workers).length === 0 ? "" : panel(
-      "Candidate workers",
-      table(["Worker", "Status"], Object.entries(workers)),
-    ),
-    related("Dependencies", dependencies),
-    related("Dependents", dependents),
-    story.length === 0 ? "" : panel(
-      "History",
-      table(
-        ["Time", "From", "To", "Cause"],
-        story.map(([time, from, to, why]) => [clockTime(time), from, to, why]),
-      ),
-    ),
+    facts([
+      ["Function", String(fields["function"] ?? "")],
+      ["Job", jobs.length > 0 && createElement("span", {}, ...withCommas(...jobs.map(jobLink)))],
+      ["Ran on", run !== null && workerLabel(run.worker)],
+      ["Duration", typeof run?.seconds === "number" && seconds(run.seconds)],
+      ["Result size", typeof fields["nbytes"] === "number" && bytes(fields["nbytes"])],
+      ...Object.entries(TASK_FIELDS).map(([name, label]) => {
+        return /** @type {const} */ ([label, String(fields[name] || "")]);
+      }),
+      ["Workers with data", holders.join(", ")],
+      ["Wanted by", clients.join(", ")],
+    ]),
   );
+}
+
+/** @param {string} text */
+function pre(text) {
+  return createElement("pre", {}, text);
+}
+
+/**
+ * @param {RemoteErrorInfo | string} error
+ * @returns {string}
+ */
+function errorText(error) {
+  if (typeof error === "string") return error;
+  const { name, message, stack, cause } = error;
+  const own = stack?.includes(message) ? stack : \`\${name}: \${message}\\n\${stack ?? ""}\`;
+  return cause === undefined ? own : \`\${own}\\n\\nCaused by \${errorText(cause)}\`;
+}
+
+/** @param {Reply<FailureReport | null> | undefined} reply */
+function inputOf(reply) {
+  if (!reply?.value) return [note(reply?.refusal ?? "Loading …")];
+  const { index, input, whyNoInput } = reply.value;
+  return [
+    index !== null && note(\`Index \${index} of its map\`),
+    input === null ? note(whyNoInput) : pre(input),
+  ];
 }
 
 /**
  * @param {string} title
- * @param {...Child} children
+ * @param {readonly string[]} heads
+ * @param {readonly (readonly import("./tools.js").Child[])[]} rows
+ * @param {import("./tools.js").Child} [footer]
  */
-function panel(title, ...children) {
-  return createElement(
-    "section",
-    { class: "panel" },
-    createElement("h2", {}, title),
-    createElement("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": title }, ...children),
-  );
+function listPanel(title, heads, rows, footer) {
+  return rows.length > 0 && panel(title, table(title, heads, rows), footer);
 }
 
 /**
  * @param {string} title
  * @param {RelatedTasks} tasks
+ * @param {string} all The fragment of the complete list.
  */
-function related(title, { count, first }) {
-  if (count === 0) return "";
+function related(title, { count, first }, all) {
   const rows = first.map(([key, text, state]) => [taskLink(key, text), stateMark(state)]);
-  return panel(\`\${title} (\${number(count)})\`, table(["Key", "State"], rows));
-}
-
-/** @param {string} key */
-async function errorPanel(key) {
-  /** @type {(error: RemoteErrorInfo) => string} */
-  const text = ({ name, message, stack, cause }) => {
-    const own = stack?.includes(message) ? stack : \`\${name}: \${message}\\n\${stack ?? ""}\`;
-    return cause === undefined ? own : \`\${own}\\n\\nCaused by \${text(cause)}\`;
-  };
-  const shown = await fetchJson("error", { key }).then(text, (/** @type {Error} */ { message }) => message);
-  return panel("Error", createElement("pre", {}, shown));
-}
-
-const logForm = /** @type {HTMLFormElement} */ (select("#log form"));
-const source = /** @type {HTMLSelectElement} */ (select("#log select"));
-logForm.addEventListener("submit", (event) => {
-  event.preventDefault();
-  void showLog();
-});
-source.addEventListener("change", () => void showLog());
-
-const workerSources = createElement("optgroup", { label: "Workers" });
-/** Worker addresses in the dropdown. It is rebuilt only if they change, because it may be open. */
-let offered = "";
-
-/** @param {Present} present */
-export function drawLogSources({ workers: { name, address } }) {
-  if (address.join() === offered) return;
-  offered = address.join();
-  const chosen = source.value;
-  workerSources.replaceChildren(
-    ...name.map((text, i) => createElement("option", { value: \`worker \${address[i]}\` }, text)),
-  );
-  source.value = chosen;
-}
-
-/** Shows the log of the scheduler or a worker, or the events of a topic. */
-export async function showLog() {
-  const chosen = source.value;
-  const topics = /** @type {Record<string, [number, unknown][]>} */ (await fetchJson("topics"));
-  source.replaceChildren(
-    createElement("option", { value: "" }, "the scheduler"),
-    workerSources,
-    createElement(
-      "optgroup",
-      { label: "Events" },
-      ...Object.keys(topics).sort().map((topic) => {
-        return createElement("option", { value: \`topic \${topic}\` }, topic);
-      }),
-    ),
-  );
-  source.value = chosen;
-  if (source.selectedIndex < 0) source.value = "";
-  const [kind, ...rest] = source.value.split(" ");
-  const place = select("#log .scroll");
-  if (kind === "topic") {
-    const events = topics[rest.join(" ")] ?? [];
-    const rows = events.toReversed().map(([time, event]) => [clockTime(time), eventText(event)]);
-    place.replaceChildren(rows.length === 0 ? "No events" : table(["Time", "Event"], rows));
-    return;
-  }
-  const lines = await fetchJson("log", { worker: rest.join(" ") }).catch((
-    /** @type {Error} */ { message },
-  ) => [["", message]]);
-  place.replaceChildren(
-    ...lines.length === 0 ? ["No lines"] : lines.map((/** @type {[string, string]} */ [level, text]) => {
-      return createElement("p", {}, createElement("code", { class: \`level \${level}\` }, text));
-    }),
-  );
-}
-
-/** @param {unknown} event */
-function eventText(event) {
-  if (typeof event !== "object" || event === null) return String(event);
-  return Object.entries(event).map(([name, value]) => {
-    return \`\${name}: \${typeof value === "object" ? JSON.stringify(value) : value}\`;
-  }).join(", ");
-}
-
-/** Shows the certificates of connected peers, and when they expire. */
-export async function showLinks() {
-  const { security, links } =
-    /** @type {{ security: SecurityFacts | null, links: ConnectionInfo[] }} */ (await fetchJson("links"));
-  const note = select("#links .note");
-  const place = select("#links .scroll");
-  if (security === null) {
-    setText(
-      note,
-      "TLS is off: connections are unencrypted, and anyone who can reach the port can use the cluster",
-    );
-    place.replaceChildren(table(["Peer"], links.map(({ peer }) => [peer])));
-    return;
-  }
-  const refused = Object.entries(security.refused).filter(([, count]) => count > 0);
-  setText(
-    note,
-    refused.length === 0
-      ? "No peer was refused"
-      : \`Refused so far: \${
-        refused.map(([reason, count]) => \`\${number(count)} \${reason.replace("_", " ")}\`).join(", ")
-      }\`,
-  );
-  const byCertificate = Map.groupBy(links, ({ tls }) => tls?.peer.fingerprint256 ?? "");
-  /** @type {(facts: SecurityFacts["certificate"], whose: string) => Child[]} */
-  const row = (facts, whose) => {
-    const own = byCertificate.get(facts.fingerprint256) ?? [];
-    const grant = own[0]?.tls?.peer.grant;
-    return [
-      facts.name,
-      grant === undefined ? whose : grant.role === "client" ? \`client (\${grant.access})\` : grant.role,
-      own.length === 0 ? "" : number(own.length),
-      daysLeft(facts.days_left),
-      facts.valid_to,
-    ];
-  };
-  place.replaceChildren(table(["Certificate", "Role", "Connections", "Days left", "Expires"], [
-    row(security.certificate, "this scheduler"),
-    ...security.ca.map((facts) => row(facts, "trusted authority")),
-    ...security.peers.map((facts) => row(facts, "peer")),
-  ]));
-}
-
-/** @param {number} days */
-function daysLeft(days) {
-  return createElement(
-    "span",
-    { class: days < 14 ? "state erred" : days < 60 ? "state waiting" : "" },
-    number(days),
-  );
+  const more = count > first.length && note(link(all, \`All \${number(count)}\`));
+  return listPanel(\`\${title} (\${number(count)})\`, ["Key", "State"], rows, more);
 }
 `;
 
@@ -2161,10 +3125,59 @@ export function clearStream() {
 }
 `;
 
-/** Content of `tools.js`. */
-export const TOOLS_JS: string = `/** Helpers for all views: DOM elements, number formatting, colours, and requests. */
+/** Content of `tasks.js`. */
+export const TASKS_JS: string = `/** The view Tasks: searches the tasks that the scheduler knows. */
 
-/** @typedef {Node | string | null | undefined} Child */
+import { required } from "./requests.js";
+import { changed, target } from "./route.js";
+import { bytes, createElement } from "./tools.js";
+import { link, note, pageQuery, pager, stateMark, table, taskLink } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
+
+/** The filters that links from other views set, with their labels. The form has the others. */
+const LINKED_FILTERS = {
+  job: "Job",
+  function: "Function",
+  worker: "Worker",
+  neededBy: "Needed by",
+  needs: "Needs",
+};
+
+/** @type {import("./router.js").View<[import("./requests.js").Reply<TaskList>]>} */
+export const tasksView = {
+  requests: (route) => [target("tasks", { ...route.query, page: "", ...pageQuery(route) })],
+  render(route, [reply]) {
+    const { tasks, total, isPart } = required(reply);
+    const filters = Object.entries(LINKED_FILTERS).flatMap(([name, label]) => {
+      const value = route.query[name];
+      return value
+        ? note(\`\${label}: \${value} \`, link(changed(route, { [name]: "" }), "Remove this filter"))
+        : [];
+    });
+    const rows = tasks.map((task) => [
+      taskLink(task.key, task.text),
+      task.function,
+      stateMark(task.state),
+      task.worker,
+      task.error === "" ? task.nbytes >= 0 && bytes(task.nbytes) : createElement("code", {}, task.error),
+    ]);
+    return [
+      ...filters,
+      pager(route, total, "task", isPart ? " found so far" : ""),
+      isPart && note("There are too many tasks to search them all: select a state, or enter the whole key."),
+      total === 0 && !isPart &&
+      note("The scheduler forgets a task when it is released. ", link("#jobs", "Jobs keeps the counts")),
+      table("List of tasks", ["Key", "Function", "State", "Worker", "Size or error"], rows),
+    ];
+  },
+};
+`;
+
+/** Content of `tools.js`. */
+export const TOOLS_JS: string = `/** Helpers for all views: DOM elements, number formatting, and colours. */
+
+/** @typedef {Node | string | false | null | undefined} Child */
 
 /**
  * Creates an element. Strings become text nodes, so names from peers can't inject HTML.
@@ -2178,10 +3191,50 @@ export const TOOLS_JS: string = `/** Helpers for all views: DOM elements, number
 export function createElement(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
-    if (value !== undefined) element.setAttribute(name, String(value));
+    if (value !== undefined) setAttribute(element, name, String(value));
   }
-  element.append(...children.filter((child) => child !== null && child !== undefined));
+  element.append(...nodesOf(children));
   return element;
+}
+
+/**
+ * @param {HTMLElement} element
+ * @param {string} name
+ * @param {string} value
+ */
+function setAttribute(element, name, value) {
+  // The content security policy forbids the attribute \`style\`, but not the property.
+  if (name === "style") element.style.cssText = value;
+  else element.setAttribute(name, value);
+}
+
+/** @param {readonly Child[]} children */
+function nodesOf(children) {
+  return children.flatMap((child) => !child ? [] : typeof child === "string" ? new Text(child) : child);
+}
+
+/**
+ * Makes an element's content equal to \`children\`, by changing only what differs. So the keyboard focus, the
+ * text selection and scroll positions survive an update. The children must have no event listeners.
+ *
+ * @param {Element} element
+ * @param {...Child} children
+ */
+export function patch(element, ...children) {
+  const [wanted, existing] = [nodesOf(children), [...element.childNodes]];
+  for (const extra of existing.splice(wanted.length)) extra.remove();
+  for (const [i, node] of wanted.entries()) {
+    const old = existing[i];
+    if (old === undefined) element.append(node);
+    else if (old.isEqualNode(node)) continue;
+    else if (old instanceof HTMLElement && node instanceof HTMLElement && old.tagName === node.tagName) {
+      for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name);
+      for (const { name, value } of node.attributes) {
+        if (old.getAttribute(name) !== value) setAttribute(old, name, value);
+      }
+      patch(old, ...node.childNodes);
+    } else old.replaceWith(node);
+  }
 }
 
 /**
@@ -2243,7 +3296,18 @@ export function clockTime(time) {
   return new Date(time * 1000).toLocaleTimeString("en-GB");
 }
 
-/** Palette for task prefixes. Legible in light and dark mode, and without red, which marks failures. */
+/**
+ * Returns the time of day, with the date unless that is today.
+ *
+ * @param {number} time Seconds since the epoch.
+ */
+export function dateTime(time) {
+  const date = new Date(time * 1000);
+  if (date.toDateString() === new Date().toDateString()) return clockTime(time);
+  return \`\${date.toLocaleDateString("en-GB", { dateStyle: "medium" })}, \${clockTime(time)}\`;
+}
+
+/** Palette for functions. Legible in light and dark mode, and without red, which marks failures. */
 const COLOURS = [
   "#4a8fdd",
   "#2fa57f",
@@ -2263,7 +3327,7 @@ const COLOURS = [
 const chosen = new Map();
 
 /**
- * Returns the colour of a task prefix. Prefixes get the colours in the order in which they appear.
+ * Returns the colour of a function. Functions get the colours in the order in which they appear.
  *
  * @param {string} name
  * @returns {string}
@@ -2305,17 +3369,280 @@ export function themed(name) {
   theme.set(name, color);
   return color;
 }
+`;
+
+/** Content of `widgets.js`. */
+export const WIDGETS_JS: string = `/** The building blocks of views: panels, tables, pages of lists, and links. */
+
+import { changed, href } from "./route.js";
+import { counted, createElement, number } from "./tools.js";
+
+/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("./tools.js").Child} Child */
+
+/** Number of rows on a page of any list. */
+const PAGE_ROWS = 100;
 
 /**
- * Fetches a JSON route of the scheduler. Throws the response's text if the request is refused.
- *
- * @param {string} path
- * @param {Record<string, string>} [query]
+ * @param {string} title
+ * @param {...Child} children
  */
-export async function fetchJson(path, query = {}) {
-  const response = await fetch(\`dashboard/\${path}.json?\${new URLSearchParams(query)}\`);
-  if (!response.ok) throw new Error((await response.text()).trim());
-  return await response.json();
+export function panel(title, ...children) {
+  return createElement("section", { class: "panel" }, createElement("h2", {}, title), ...children);
+}
+
+/** @param {...Child} children */
+export function note(...children) {
+  return createElement("p", { class: "note" }, ...children);
+}
+
+/**
+ * Returns a table. On a narrow screen, each row becomes a block with a label for each cell.
+ *
+ * @param {string} name What the table lists, for screen readers.
+ * @param {readonly (string | HTMLElement)[]} heads Texts, or \`th\` elements.
+ * @param {readonly (readonly (Child | Child[])[])[]} rows
+ */
+export function table(name, heads, rows) {
+  if (rows.length === 0) return null;
+  const headers = heads.map((one) =>
+    typeof one === "string" ? createElement("th", { scope: "col" }, one) : one
+  );
+  const body = rows.map((row) =>
+    createElement(
+      "tr",
+      {},
+      ...row.map((cell, i) =>
+        createElement("td", { "data-label": headers[i]?.textContent }, ...[cell].flat())
+      ),
+    )
+  );
+  return createElement(
+    "div",
+    { class: "scroll", tabindex: 0, role: "region", "aria-label": name },
+    createElement(
+      "table",
+      {},
+      createElement("thead", {}, createElement("tr", {}, ...headers)),
+      createElement("tbody", {}, ...body),
+    ),
+  );
+}
+
+/**
+ * Returns a list of names and values. Empty values are left out.
+ *
+ * @param {readonly (readonly [string, Child])[]} entries
+ */
+export function facts(entries) {
+  const given = entries.filter(([, value]) => value);
+  return createElement(
+    "dl",
+    {},
+    ...given.flatMap(([name, value]) => [createElement("dt", {}, name), createElement("dd", {}, value)]),
+  );
+}
+
+/**
+ * Returns the parameters with which the scheduler selects the route's page of a list.
+ *
+ * @param {Route} route
+ */
+export function pageQuery(route) {
+  return { offset: String(offsetOf(route)), limit: String(PAGE_ROWS) };
+}
+
+/**
+ * Returns the route's page of a complete list.
+ *
+ * @template Row
+ * @param {Route} route
+ * @param {readonly Row[]} rows
+ */
+export function pageOf(route, rows) {
+  return rows.slice(offsetOf(route), offsetOf(route) + PAGE_ROWS);
+}
+
+/** @param {Route} route */
+function offsetOf({ query }) {
+  return /^[1-9]\\d{0,8}$/.test(query["page"] ?? "") ? (Number(query["page"]) - 1) * PAGE_ROWS : 0;
+}
+
+/**
+ * Returns the line above a list: its length, which part is shown, and links to the neighbouring pages.
+ *
+ * @param {Route} route
+ * @param {number} total
+ * @param {string} what The name of one row.
+ * @param {string} [remark] Follows the number of rows.
+ */
+export function pager(route, total, what, remark = "") {
+  const offset = offsetOf(route);
+  const [page, pages] = [offset / PAGE_ROWS + 1, Math.max(Math.ceil(total / PAGE_ROWS), 1)];
+  const range = \`\${number(offset + 1)}–\${number(Math.min(offset + PAGE_ROWS, total))} of \`;
+  const part = page > pages ? "This page is beyond the " : pages > 1 ? range : "";
+  const to = (/** @type {number} */ other) => changed(route, { page: other === 1 ? "" : String(other) });
+  return createElement(
+    "p",
+    { class: "pager" },
+    createElement("span", {}, \`\${part}\${counted(total, what)}\${remark}\`),
+    page > 1 && link(to(Math.min(page - 1, pages)), "Previous"),
+    page < pages && link(to(page + 1), "Next"),
+  );
+}
+
+/**
+ * @param {string} fragment
+ * @param {string} text
+ * @param {string} [style] A class of the style sheet.
+ */
+export function link(fragment, text, style) {
+  return createElement("a", { href: fragment, class: style }, text);
+}
+
+/**
+ * @param {string} key
+ * @param {string} text The key in display form.
+ */
+export function taskLink(key, text) {
+  return link(href("task", key), text);
+}
+
+/** @param {{ id: string, name: string }} job */
+export function jobLink({ id, name }) {
+  return link(href("job", id), name || id);
+}
+
+/**
+ * Returns the state of a task, job or worker, in its colour.
+ *
+ * @param {string} state
+ */
+export function stateMark(state) {
+  return createElement("span", { class: "state", "data-state": state }, state);
+}
+
+/**
+ * Separates the parts of a sentence by commas. Empty parts are left out.
+ *
+ * @param {...Child} parts
+ */
+export function withCommas(...parts) {
+  return parts.filter(Boolean).flatMap((part, i) => i === 0 ? [part] : [", ", part]);
+}
+`;
+
+/** Content of `workers.js`. */
+export const WORKERS_JS: string = `/** The view Workers: the workers of the cluster, and those that have left. */
+
+import { changed, href } from "./route.js";
+import { bytes, compareNames, createElement, dateTime, number, seconds } from "./tools.js";
+import { link, note, pageOf, pager, stateMark, table } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownWorker} ShownWorker */
+
+/**
+ * The columns: heading, name in the URL, the value by which it sorts, and its content.
+ *
+ * @type {readonly (readonly [
+ *   string, string, (worker: ShownWorker) => string | number,
+ *   (worker: ShownWorker) => import("./tools.js").Child
+ * ])[]}
+ */
+const COLUMNS = [
+  ["Name", "name", (w) => w.name, (w) => link(href("tasks", "", { worker: w.address }), w.name)],
+  ["Status", "status", (w) => w.status, (w) => w.status],
+  ["Threads", "threads", (w) => w.threads, (w) => number(w.threads)],
+  ["Tasks", "tasks", (w) => w.processing, taskCounts],
+  ["Work assigned", "work", (w) => w.occupancy, (w) => seconds(w.occupancy)],
+  ["CPU", "cpu", (w) => w.cpu, (w) => \`\${number(w.cpu)} %\`],
+  ["Memory", "memory", memoryOf, (w) => \`\${bytes(memoryOf(w))}\${w.limit ? \` of \${bytes(w.limit)}\` : ""}\`],
+  ["Results", "results", (w) => w.results, (w) => number(w.results)],
+  ["On disk", "disk", (w) => w.spilled, (w) => bytes(w.spilled)],
+  ["Data fetched", "fetched", (w) => w.fetched, (w) => bytes(w.fetched)],
+  ["Tasks handed over", "returned", (w) => w.returned, (w) => number(w.returned)],
+  ["Last seen", "seen", (w) => w.silence, (w) => \`\${seconds(w.silence)} ago\`],
+  ["Address", "address", (w) => w.address, (w) => w.address],
+];
+
+/** @type {import("./router.js").View} */
+export const workersView = {
+  render(route, _, present) {
+    if (present === undefined) return [];
+    const { workerCount, departed } = present;
+    const { text = "", sort = "name", order = "ascending" } = route.query;
+    const matches = (/** @type {{ name: string, address: string }} */ { name, address }) =>
+      \`\${name} \${address}\`.toLowerCase().includes(text.toLowerCase());
+    const valueOf = COLUMNS.find(([, name]) => name === sort)?.[2] ?? (() => 0);
+    const all = rowsOf(present.workers);
+    const found = all.filter(matches).sort((a, b) => compare(valueOf(a), valueOf(b)));
+    if (order === "descending") found.reverse();
+    const heads = COLUMNS.map(([head, name]) => {
+      const isDescending = name === sort ? order !== "descending" : name !== "name";
+      const next = changed(route, { sort: name, order: isDescending ? "descending" : "" });
+      const current = name !== sort ? "none" : order === "descending" ? order : "ascending";
+      return createElement("th", { scope: "col", "aria-sort": current }, link(next, head));
+    });
+    const among = workerCount > all.length
+      ? \` among the first \${number(all.length)} of \${number(workerCount)}\`
+      : "";
+    const left = departed.filter(matches).map(({ name, time, hasDied, reason, address }) => {
+      return [name, dateTime(time), [stateMark(hasDied ? "died" : "left"), \`: \${reason}\`], address];
+    });
+    return [
+      workerCount === 0 ? note(noWorkersText(present)) : pager(route, found.length, "worker", among),
+      table(
+        "List of workers",
+        heads,
+        pageOf(route, found).map((one) => COLUMNS.map(([, , , cell]) => cell(one))),
+      ),
+      left.length > 0 && createElement("h3", {}, "Workers that left"),
+      table("List of workers that left", ["Name", "Time", "Reason", "Address"], left),
+    ];
+  },
+};
+
+/**
+ * Turns columns into rows.
+ *
+ * @template {{ name: string }} Row
+ * @param {import("../../../protocol/messages/monitoring/dashboard_data.ts").Columns<Row>} columns
+ * @returns {Row[]}
+ */
+export function rowsOf(columns) {
+  const entries = Object.entries(columns);
+  return columns.name.map((
+    _,
+    i,
+  ) => /** @type {Row} */ (Object.fromEntries(entries.map(([name, values]) => [name, values[i]]))));
+}
+
+/** @param {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} present */
+export function noWorkersText({ departed }) {
+  return departed.length === 0 ? "No workers yet" : "No workers are left";
+}
+
+/**
+ * Describes the tasks that are assigned to a worker.
+ *
+ * @param {ShownWorker} worker
+ */
+export function taskCounts({ processing, running }) {
+  const next = processing - running;
+  return \`\${number(running)} running\${next > 0 ? \`, \${number(next)} next in line\` : ""}\`;
+}
+
+/** @param {ShownWorker} worker */
+function memoryOf({ managed, unmanaged, recent }) {
+  return managed + unmanaged + recent;
+}
+
+/**
+ * @param {string | number} a
+ * @param {string | number} b
+ */
+function compare(a, b) {
+  return typeof a === "number" && typeof b === "number" ? a - b : compareNames(String(a), String(b));
 }
 `;
 

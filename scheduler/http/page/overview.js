@@ -1,7 +1,8 @@
-/** The overview page: headline figures, progress, slowest tasks, and memory and tasks per worker. */
+/** The view Overview: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
 import { Columns, Line } from "./charts.js";
-import { taskCounts } from "./tables.js";
+import { doneText, progressBar, setbacks } from "./progress.js";
+import { href } from "./route.js";
 import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
   bytes,
@@ -11,11 +12,14 @@ import {
   counted,
   createElement,
   number,
+  patch,
   seconds,
   select,
   setText,
   workerLabel,
 } from "./tools.js";
+import { jobLink, link, note, stateMark, withCommas } from "./widgets.js";
+import { noWorkersText, rowsOf, taskCounts } from "./workers.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
@@ -86,7 +90,7 @@ const FIGURES = [
 
 const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   const value = createElement("strong", {}, "–");
-  const note = createElement("span", {}, "");
+  const remark = createElement("span");
   const chart = createElement("div", { class: "chart" });
   select("#figures").append(
     createElement(
@@ -94,18 +98,18 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
       { class: "panel", "aria-label": name },
       createElement("h2", {}, name),
       value,
-      note,
+      remark,
       chart,
     ),
   );
   let [latest, beside] = ["–", ""];
   const show = () => {
     setText(value, latest);
-    setText(note, beside);
+    setText(remark, beside);
   };
   const line = new Line(chart, (point, time) => {
     setText(value, text(point));
-    setText(note, `at ${clockTime(time)}`);
+    setText(remark, `at ${clockTime(time)}`);
   }, show);
   return {
     line,
@@ -119,7 +123,7 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   };
 });
 
-/** Memory categories: field, label and shade. Only task prefixes get distinct colours. */
+/** Memory categories: field, label and shade. Only functions get distinct colours. */
 const MEMORY = /** @type {const} */ ([
   ["managed", "results", "strong"],
   ["unmanaged", "other", "medium"],
@@ -127,17 +131,19 @@ const MEMORY = /** @type {const} */ ([
   ["spilled", "on disk", "disk"],
 ]);
 
-/** @type {Present["workers"] | undefined} */
-let workers;
-/** For each bar of the charts, the index of its worker in `workers`. */
-let order = /** @type {number[]} */ ([]);
+/**
+ * The worker of each bar of the charts.
+ *
+ * @type {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownWorker[]}
+ */
+let workers = [];
 
 const memoryNote = select("#memory .note");
 const memory = new Columns(select("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (bar) => {
-  const i = order[bar ?? -1];
-  if (i === undefined || workers === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
-  const parts = MEMORY.map(([name, text]) => `${bytes(workers?.[name][i] ?? 0)} ${text}`);
-  setText(memoryNote, `${workers.name[i]}: ${parts.join("; ")}`);
+  const worker = workers[bar ?? -1];
+  if (worker === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
+  const parts = MEMORY.map(([name, text]) => `${bytes(worker[name])} ${text}`);
+  setText(memoryNote, `${worker.name}: ${parts.join("; ")}`);
 });
 
 const PROCESSING =
@@ -148,11 +154,9 @@ const processing = new Columns(
   PROCESSING.map(([, , shade]) => shade),
   number,
   (bar) => {
-    const i = order[bar ?? -1];
-    if (i === undefined || workers === undefined) {
-      return processingNote.replaceChildren(...legend(PROCESSING));
-    }
-    setText(processingNote, `${workers.name[i]}: ${taskCounts(workers, i)}`);
+    const worker = workers[bar ?? -1];
+    if (worker === undefined) return processingNote.replaceChildren(...legend(PROCESSING));
+    setText(processingNote, `${worker.name}: ${taskCounts(worker)}`);
   },
 );
 memoryNote.append(...legend(MEMORY));
@@ -171,15 +175,6 @@ export function addMoment(moment) {
   addRuns(moment);
 }
 
-/** Draws the samples that were added. Called only while the overview is visible. */
-export function drawMoments() {
-  for (const { line, show } of figures) {
-    line.draw();
-    show();
-  }
-  drawStream();
-}
-
 /** Clears the history, after the page has connected to a different scheduler. */
 export function clearMoments() {
   for (const { line } of figures) line.clear();
@@ -188,124 +183,110 @@ export function clearMoments() {
   fetched = NaN;
 }
 
+/** @type {import("./router.js").View} */
+export const overviewView = {
+  render(_, __, present) {
+    for (const { line, show } of figures) {
+      line.draw();
+      show();
+    }
+    drawStream();
+    if (present === undefined) return [];
+    drawWorkers(present);
+    drawHint(present);
+    patch(select("#slowest ol"), ...present.slowest.map(slowRow));
+    setText(select("#slowest-note"), present.slowest.length === 0 ? "No task has run yet" : "");
+    return progressOf(present);
+  },
+};
+
 /** @param {Present} present */
-export function drawPresent(present) {
-  ({ workers } = present);
-  const { name, running, processing: assigned } = workers;
-  order = [...name.keys()].sort((a, b) => compareNames(name[a] ?? "", name[b] ?? ""));
-  const names = order.map((i) => workerLabel(name[i] ?? ""));
-  memory.draw(names, ...MEMORY.map(([part]) => order.map((i) => present.workers[part][i] ?? 0)));
-  const waiting = order.map((i) => (assigned[i] ?? 0) - (running[i] ?? 0));
-  processing.draw(names, order.map((i) => running[i] ?? 0), waiting);
-  select("#hint").hidden = name.length > 0;
+function drawWorkers(present) {
+  workers = rowsOf(present.workers).sort((a, b) => compareNames(a.name, b.name));
+  const names = workers.map(({ name }) => workerLabel(name));
+  memory.draw(names, ...MEMORY.map(([part]) => workers.map((worker) => worker[part])));
+  processing.draw(
+    names,
+    workers.map((one) => one.running),
+    workers.map((one) => one.processing - one.running),
+  );
+}
+
+/**
+ * Shows how to start a worker, if there is none.
+ *
+ * @param {Present} present
+ */
+function drawHint(present) {
+  select("#hint").hidden = present.workerCount > 0;
   const scheduler = select("#address").textContent ?? "";
   const flags = scheduler.startsWith("tls")
     ? " --tls-ca-file ca.pem --tls-cert worker.pem --tls-key worker.key"
     : "";
+  setText(select("#hint p"), `${noWorkersText(present)}. Start one on each machine with:`);
   setText(
     select("#hint code"),
     `deno run --allow-net --allow-read jsr:@dask/distributed/worker ${scheduler}${flags}`,
   );
-  drawProgress(present);
-  drawSlowest(present);
 }
 
-/** Rows of the list of the slowest tasks. Reused, so that a link does not vanish under the pointer. */
-const slowRows =
-  /** @type {{ row: HTMLElement, link: HTMLElement, where: HTMLElement, time: HTMLElement }[]} */ ([]);
-
-/** @param {Present} present */
-function drawSlowest({ slowest }) {
-  for (const { row } of slowRows.splice(slowest.length)) row.remove();
-  while (slowRows.length < slowest.length) {
-    const [link, where, time] = [createElement("a"), createElement("small"), createElement("b")];
-    const row = select("#slowest ol").appendChild(createElement("li", {}, link, where, time));
-    slowRows.push({ row, link, where, time });
-  }
-  for (const [i, { link, where, time }] of slowRows.entries()) {
-    const run = slowest[i];
-    if (run === undefined) continue;
-    setText(link, run.text);
-    link.title = run.text;
-    link.setAttribute("href", `#task/${encodeURIComponent(run.key)}`);
-    setText(where, `${run.isRunning ? "running " : ""}on ${workerLabel(run.worker)}`);
-    setText(time, seconds(run.seconds));
-  }
-  setText(select("#slowest .note"), slowest.length === 0 ? "None of the current tasks has run yet" : "");
+/** @param {Present["slowest"][number]} run */
+function slowRow({ key, text, worker, seconds: time, isRunning, hasFailed }) {
+  const how = isRunning ? "running " : hasFailed ? "failed " : "";
+  return createElement(
+    "li",
+    {},
+    createElement("a", { href: href("task", key), title: text }, text),
+    createElement("small", { class: hasFailed ? "bad" : undefined }, `${how}on ${workerLabel(worker)}`),
+    createElement("b", {}, seconds(time)),
+  );
 }
 
 /**
- * Draws the banner of unrunnable tasks, which appears above every view.
+ * Returns the progress of the running jobs, or of the last one, by function.
  *
  * @param {Present} present
  */
-export function drawWaiting(present) {
-  select("#waiting").hidden = present.waiting.length === 0;
-  select("#waiting").replaceChildren(...present.waiting.map(({ tasks, graphs, reason }) => {
-    return createElement("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);
-  }));
+function progressOf({ jobs, functions, functionCount }) {
+  if (jobs.length === 0) return [note("No jobs yet. They appear as soon as a client submits tasks")];
+  const rows = Map.groupBy(rowsOf(functions), ({ job }) => job);
+  const sections = jobs.map((job) =>
+    createElement(
+      "div",
+      { class: "job" },
+      createElement("h3", {}, jobLink(job), " ", stateMark(job.state)),
+      note(...withCommas(`${doneText(job.tasks)} tasks done`, ...setbacks(job.tasks, job.id, ""))),
+      createElement(
+        "ul",
+        {},
+        ...(rows.get(job.id) ?? []).map((row) => functionRow(row, job.state === "running")),
+      ),
+    )
+  );
+  const omitted = functionCount - functions.name.length;
+  return [
+    ...sections,
+    omitted > 0 && note(`${counted(omitted, "more function")}: see `, link("#jobs", "Jobs")),
+  ];
 }
 
-/** The segments of a progress bar from left to right: state and opacity. */
-const PARTS = /** @type {const} */ ([["released", 1], ["memory", 1], ["erred", 1], ["running", 0.45]]);
-
-/** Progress rows by prefix. Reused, because rebuilding them every second would lose the keyboard focus. */
-const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
-
-/** @param {string} name */
-function newRow(name) {
-  const parts = PARTS.map(([state, strength]) => {
-    const part = createElement("i");
-    part.style.background = state === "erred" ? "var(--failed)" : colourOf(name);
-    part.style.opacity = String(strength);
-    return part;
-  });
-  const [done, more] = [createElement("b"), createElement("small")];
-  const link = createElement("a", { href: `#tasks?text=${encodeURIComponent(name)}` }, name);
-  return {
-    parts,
-    done,
-    more,
-    row: createElement("li", {}, link, done, createElement("span", { class: "bar" }, ...parts), more),
-  };
-}
-
-/** @param {Present} present */
-function drawProgress({ prefixes, prefixCount, tasks, running }) {
-  const list = select("#progress ul");
-  prefixes.name.forEach((name, i) => {
-    /** @param {Exclude<keyof typeof prefixes, "name">} state */
-    const count = (state) => prefixes[state][i] ?? 0;
-    const done = count("memory") + count("released");
-    const all = done + count("erred") + count("processing") + count("waiting") + count("queued");
-    const shown = rows.get(name) ?? newRow(name);
-    rows.set(name, shown);
-    PARTS.forEach(([state], part) => {
-      const element = shown.parts[part];
-      if (element !== undefined) element.style.width = `${100 * count(state) / Math.max(all, 1)}%`;
-    });
-    setText(shown.done, `${number(done)} of ${number(all)}`);
-    const more = [
-      count("running") > 0 && `${number(count("running"))} running`,
-      count("erred") > 0 && `${number(count("erred"))} failed`,
-      count("retried") > 0 && `${counted(count("retried"), "attempt")} failed and retried`,
-      count("seconds") >= 0 && `${seconds(count("seconds"))} on average`,
-    ];
-    setText(shown.more, more.filter(Boolean).join(", "));
-    if (list.children[i] !== shown.row) list.insertBefore(shown.row, list.children[i] ?? null);
-  });
-  for (const [name, { row }] of rows) {
-    if (prefixes.name.includes(name)) continue;
-    row.remove();
-    rows.delete(name);
-  }
-  const isPart = prefixCount > prefixes.name.length;
-  setText(
-    select("#progress .note"),
-    prefixCount === 0
-      ? "No tasks. They appear as soon as a client submits some"
-      : `${counted(tasks, "task")} of ${counted(prefixCount, "function")}, ${number(running)} running${
-        isPart ? "; the largest are shown" : ""
-      }`,
+/**
+ * @param {import("../../../protocol/messages/monitoring/dashboard_data.ts").ShownFunction} row
+ * @param {boolean} isRunning Whether its job is running. Otherwise the scheduler has forgotten the tasks.
+ */
+function functionRow(row, isRunning) {
+  const { name, job, running, runs } = row;
+  const more = withCommas(
+    running > 0 && `${number(running)} running`,
+    ...setbacks(row, job, name),
+    runs > 0 && `${seconds(row.seconds / runs)} on average`,
+  );
+  return createElement(
+    "li",
+    {},
+    link(isRunning ? href("tasks", "", { job, function: name }) : href("job", job), name),
+    createElement("b", {}, doneText(row)),
+    progressBar(row, colourOf(name)),
+    createElement("small", {}, ...more),
   );
 }

@@ -1,160 +1,86 @@
-/** Entry point of the dashboard: routes between views, and subscribes to the scheduler's event stream. */
+/** Entry point of the dashboard: connects the scheduler's events to the views. */
 
-import { showGraph } from "./graph.js";
-import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
-import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { Connection } from "./connection.js";
+import { connectionsView } from "./connections.js";
+import { awaitEnding } from "./ending.js";
+import { graphView } from "./graph.js";
+import { failuresView, jobView } from "./job.js";
+import { jobsView } from "./jobs.js";
+import { logView } from "./log.js";
+import { addMoment, clearMoments, overviewView } from "./overview.js";
+import { offerProfile } from "./profile.js";
+import { Router } from "./router.js";
+import { taskView } from "./task.js";
 import { setOpenRuns } from "./task_stream.js";
-import { clockTime, select, setText } from "./tools.js";
+import { tasksView } from "./tasks.js";
+import { clockTime, counted, createElement, patch, select, setText, workerLabel } from "./tools.js";
+import { link } from "./widgets.js";
+import { workersView } from "./workers.js";
 
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
 
-/** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
-const FETCHED_VIEWS =
-  /** @type {Record<string, readonly [(rest: string, query: URLSearchParams) => Promise<void>, number]>} */ ({
-    graph: [showGraph, 2000],
-    tasks: [(_, query) => showTasks(query), 0],
-    task: [showTask, 2000],
-    log: [showLog, 0],
-    links: [showLinks, 10_000],
-  });
+/** Seconds for which the death of a worker is announced above every view. */
+const DEATH_SECONDS = 300;
 
-/** @type {Present | undefined} */
-let present;
-const errorBanner = select("#trouble");
-let shown = "overview";
-/** @type {ReturnType<typeof setTimeout> | undefined} */
-let timer;
-
-/** Shows the view that the URL's fragment names. */
-async function route() {
-  clearTimeout(timer);
-  const [place = "", search = ""] = location.hash.slice(1).split("?");
-  const [name = "", ...rest] = place.split("/");
-  shown = document.querySelector(`main#${CSS.escape(name || "overview")}`) === null
-    ? "overview"
-    : name || "overview";
-  for (const main of document.querySelectorAll("main")) main.hidden = main.id !== shown;
-  for (const link of document.querySelectorAll("nav a")) {
-    const isHere = link.getAttribute("href") === `#${shown === "task" ? "tasks" : shown}`;
-    if (isHere) link.setAttribute("aria-current", "page");
-    else link.removeAttribute("aria-current");
-  }
-  draw();
-  listenIfNeeded();
-  const [show, pause] = FETCHED_VIEWS[shown] ?? [];
-  if (show === undefined) return;
-  const here = location.hash;
-  /** @param {string} text */
-  const showError = (text) => {
-    if (here !== location.hash) return;
-    setText(errorBanner, text);
-    errorBanner.hidden = text === "";
-  };
-  if (!document.hidden) {
-    await Promise.resolve(rest.join("/"))
-      .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
-      .then(
-        () => showError(""),
-        (/** @type {Error} */ { message }) => showError(`Can't load this view: ${message}`),
-      );
-  }
-  if (pause && here === location.hash) timer = setTimeout(route, pause);
-}
-
-function draw() {
-  if (document.hidden) return;
-  if (present !== undefined) drawWaiting(present);
-  if (shown === "overview") {
-    drawMoments();
-    if (present !== undefined) drawPresent(present);
-  } else if (shown === "workers") drawWorkers(present);
-  else if (shown === "log" && present !== undefined) drawLogSources(present);
-}
-
-let frame = 0;
-
-/** Schedules one redraw for all events that arrive in the same frame. */
-function drawSoon() {
-  cancelAnimationFrame(frame);
-  frame = requestAnimationFrame(draw);
-}
-
-addEventListener("hashchange", () => {
-  errorBanner.hidden = true;
-  void route();
+const router = new Router({
+  overview: overviewView,
+  jobs: jobsView,
+  job: jobView,
+  failures: failuresView,
+  workers: workersView,
+  tasks: tasksView,
+  task: taskView,
+  graph: graphView,
+  log: logView,
+  links: connectionsView,
 });
-document.addEventListener("visibilitychange", () => void route());
 
-const link = select("#link");
+/** Identifies the run of the scheduler. With a journal, its id survives a restart. */
 let scheduler = "";
 let lastSampleTime = 0;
-/** Milliseconds before the page reconnects after the event stream was closed. */
-const RECONNECT_MS = 3000;
 
-/** @type {EventSource | undefined} */
-let stream;
-
-/**
- * Opens or closes the event stream. A browser allows six connections per host, and the stream occupies one.
- * So a hidden tab closes it. The scheduler sends the missed samples when the tab is shown again.
- */
-function listenIfNeeded() {
-  const isNeeded = !document.hidden;
-  if (isNeeded && (stream === undefined || stream.readyState === EventSource.CLOSED)) stream = listen();
-  if (isNeeded || stream === undefined) return;
-  stream.close();
-  stream = undefined;
-  link.className = "";
-  setText(link, "Connecting …");
-}
-
-function listen() {
-  const events = new EventSource("events");
-  events.addEventListener("scheduler", ({ data }) => {
-    const { id, address } = JSON.parse(data);
-    if (id !== scheduler) { // the scheduler was restarted
+const connection = new Connection({
+  scheduler(/** @type {{ id: string, address: string, started: number }} */ { id, address, started }) {
+    if (`${id} ${started}` !== scheduler) {
       clearMoments();
       lastSampleTime = 0;
     }
-    scheduler = id;
+    scheduler = `${id} ${started}`;
     setText(select("#address"), address);
     document.title = `Dask ${address}`;
-  });
-  events.addEventListener("moment", ({ data }) => {
-    const moment = JSON.parse(data);
+  },
+  moment(/** @type {Moment} */ moment) {
     if (moment.time <= lastSampleTime) return; // a new stream replays earlier samples
     lastSampleTime = moment.time;
     addMoment(moment);
-    drawSoon(); // with hundreds of workers, most samples come without a "present" event
-  });
-  events.addEventListener("present", ({ data }) => {
-    present = /** @type {Present} */ (JSON.parse(data));
+    router.update(); // with hundreds of workers, most samples come without a "present" event
+  },
+  present(/** @type {Present} */ present) {
     setOpenRuns(present);
-    link.className = "live";
-    setText(link, "Live");
-    drawSoon();
-  });
-  events.addEventListener("error", async () => {
-    // Browsers reconnect automatically, but not all of them after every kind of error.
-    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, RECONNECT_MS);
-    link.className = "lost";
-    const reason = await refusal();
-    const since = lastSampleTime > 0 ? ` since ${clockTime(lastSampleTime)}` : "";
-    const lost = `No answer${since}. The scheduler is gone, or no longer accepts the certificate`;
-    setText(link, reason ?? lost);
-  });
-  return events;
-}
+    patch(select("#warnings"), ...warnings(present));
+    router.update(present);
+  },
+});
 
-/** Returns the status to show after a stream error; undefined if the scheduler does not answer at all. */
-async function refusal() {
-  try {
-    const response = await fetch("health");
-    if (response.status === 502) return undefined; // from a proxy that can't reach the scheduler
-    return response.ok ? "Connecting …" : `Refused: ${(await response.text()).trim()}`;
-  } catch {
-    return undefined;
-  }
-}
+awaitEnding(() => router.targets, (state) => {
+  connection.finish(state);
+  router.finish(state.replies);
+});
+offerProfile();
 
-void route();
+/**
+ * Returns the lines that appear above every view: tasks that can't run, and workers that died lately.
+ *
+ * @param {Present} present
+ */
+function warnings({ time, waiting, departed }) {
+  const lines = waiting.map(({ tasks, graphs, reason }) => {
+    return createElement("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);
+  });
+  const [last, ...earlier] = departed.filter((one) => one.hasDied && one.time > time - DEATH_SECONDS);
+  if (last === undefined) return lines;
+  const death = `${workerLabel(last.name)} died at ${clockTime(last.time)}: ${last.reason}`;
+  const more = earlier.length === 0 ? [] : [". ", link("#workers", `${earlier.length} more died before`)];
+  return [...lines, createElement("li", {}, death, ...more)];
+}

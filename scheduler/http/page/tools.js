@@ -1,6 +1,6 @@
-/** Helpers for all views: DOM elements, number formatting, colours, and requests. */
+/** Helpers for all views: DOM elements, number formatting, and colours. */
 
-/** @typedef {Node | string | null | undefined} Child */
+/** @typedef {Node | string | false | null | undefined} Child */
 
 /**
  * Creates an element. Strings become text nodes, so names from peers can't inject HTML.
@@ -14,10 +14,50 @@
 export function createElement(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
-    if (value !== undefined) element.setAttribute(name, String(value));
+    if (value !== undefined) setAttribute(element, name, String(value));
   }
-  element.append(...children.filter((child) => child !== null && child !== undefined));
+  element.append(...nodesOf(children));
   return element;
+}
+
+/**
+ * @param {HTMLElement} element
+ * @param {string} name
+ * @param {string} value
+ */
+function setAttribute(element, name, value) {
+  // The content security policy forbids the attribute `style`, but not the property.
+  if (name === "style") element.style.cssText = value;
+  else element.setAttribute(name, value);
+}
+
+/** @param {readonly Child[]} children */
+function nodesOf(children) {
+  return children.flatMap((child) => !child ? [] : typeof child === "string" ? new Text(child) : child);
+}
+
+/**
+ * Makes an element's content equal to `children`, by changing only what differs. So the keyboard focus, the
+ * text selection and scroll positions survive an update. The children must have no event listeners.
+ *
+ * @param {Element} element
+ * @param {...Child} children
+ */
+export function patch(element, ...children) {
+  const [wanted, existing] = [nodesOf(children), [...element.childNodes]];
+  for (const extra of existing.splice(wanted.length)) extra.remove();
+  for (const [i, node] of wanted.entries()) {
+    const old = existing[i];
+    if (old === undefined) element.append(node);
+    else if (old.isEqualNode(node)) continue;
+    else if (old instanceof HTMLElement && node instanceof HTMLElement && old.tagName === node.tagName) {
+      for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name);
+      for (const { name, value } of node.attributes) {
+        if (old.getAttribute(name) !== value) setAttribute(old, name, value);
+      }
+      patch(old, ...node.childNodes);
+    } else old.replaceWith(node);
+  }
 }
 
 /**
@@ -79,7 +119,18 @@ export function clockTime(time) {
   return new Date(time * 1000).toLocaleTimeString("en-GB");
 }
 
-/** Palette for task prefixes. Legible in light and dark mode, and without red, which marks failures. */
+/**
+ * Returns the time of day, with the date unless that is today.
+ *
+ * @param {number} time Seconds since the epoch.
+ */
+export function dateTime(time) {
+  const date = new Date(time * 1000);
+  if (date.toDateString() === new Date().toDateString()) return clockTime(time);
+  return `${date.toLocaleDateString("en-GB", { dateStyle: "medium" })}, ${clockTime(time)}`;
+}
+
+/** Palette for functions. Legible in light and dark mode, and without red, which marks failures. */
 const COLOURS = [
   "#4a8fdd",
   "#2fa57f",
@@ -99,7 +150,7 @@ const COLOURS = [
 const chosen = new Map();
 
 /**
- * Returns the colour of a task prefix. Prefixes get the colours in the order in which they appear.
+ * Returns the colour of a function. Functions get the colours in the order in which they appear.
  *
  * @param {string} name
  * @returns {string}
@@ -140,16 +191,4 @@ export function themed(name) {
   probe.style.color = "";
   theme.set(name, color);
   return color;
-}
-
-/**
- * Fetches a JSON route of the scheduler. Throws the response's text if the request is refused.
- *
- * @param {string} path
- * @param {Record<string, string>} [query]
- */
-export async function fetchJson(path, query = {}) {
-  const response = await fetch(`dashboard/${path}.json?${new URLSearchParams(query)}`);
-  if (!response.ok) throw new Error((await response.text()).trim());
-  return await response.json();
 }

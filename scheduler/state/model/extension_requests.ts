@@ -7,7 +7,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { JOB_REQUESTS } from "../../../protocol/messages/requests/jobs.ts";
-import type { TaskFilter } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import type { TaskSearch } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { DetachedJobRequest } from "./detached_job.ts";
 
 /**
@@ -82,7 +82,7 @@ export type DashboardRequest =
   | { readonly op: "picture" }
   | { readonly op: "cluster_summary" }
   | { readonly op: "task_graph" }
-  | { readonly op: "task_list"; readonly filter: TaskFilter }
+  | { readonly op: "task_list"; readonly search: TaskSearch }
   | { readonly op: "task_page" | "task_error"; readonly key: Key };
 
 /** Asks for the call of a task, and keeps its inputs in memory until {@linkcode ReturnCall}. */

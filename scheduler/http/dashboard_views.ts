@@ -1,0 +1,217 @@
+/** The JSON routes from which the dashboard's views load their data (`page/router.js`). */
+
+import { json, type Route, type Routes, text } from "../../comm/http/listener.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { ttlCached } from "../../internal/async/ttl_cache.ts";
+import { messageOf } from "../../internal/errors.ts";
+import type {
+  ConnectionInfo,
+  RefusedPeer,
+  SchedulerIdentity,
+} from "../../protocol/messages/monitoring/cluster_info.ts";
+import type {
+  JobPage,
+  LogPage,
+  OutputPage,
+  TaskSearch,
+  TopicPage,
+} from "../../protocol/messages/monitoring/dashboard_data.ts";
+import {
+  JOB_STATES,
+  type JobLine,
+  type JobOutput,
+  type JobRecord,
+} from "../../protocol/messages/monitoring/jobs.ts";
+import { cpuProfileOf, type SampledTasks } from "../../protocol/messages/monitoring/sampled_calls.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { isLogged } from "../../runtime/config/logging.ts";
+import type { TlsInfo } from "../../security/tls_session_info.ts";
+import { isReadOnly, jobFor } from "../driver/read_only_redaction.ts";
+import type { ExtensionRequest } from "../state/model/extension_requests.ts";
+import { schedulerLog } from "./scheduler_log.ts";
+
+/** Milliseconds for which the task graph is cached. It is costly to build, with thousands of tasks. */
+const GRAPH_MS = 1500;
+/** Maximum number of log lines, events of a topic, or lines of output that are shown. */
+const LINES = 500;
+/** Maximum number of rows on a page of a list. */
+const ROWS_MAX = 100;
+
+/**
+ * How much a request that scans many tasks counts against the HTTP rate limit. A search compares up to
+ * 100,000 keys, and five searches per second take a few percent of the CPU.
+ */
+export const SCAN_COST = 40;
+
+const PROFILE_TASKS = SCHEDULER_OPERATIONS.profile_tasks;
+
+/** What the views need from the scheduler. */
+export interface ViewSource {
+  /** Source of time and timers. */
+  readonly clock: Clock;
+  /** Sends a request to an extension of the state machine. */
+  request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
+  /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers: number): SchedulerIdentity;
+  /** Lists the open connections. */
+  links(): ConnectionInfo[];
+  /** Lists the latest refusals, newest first. */
+  refusals(): readonly RefusedPeer[];
+  /** Returns at most `most` of the latest lines of a worker's log; undefined if there is no such worker. */
+  workerLog(worker: Address, most: number, signal: AbortSignal): Promise<unknown>;
+  /** Samples the running tasks. Rejects with the reason if nothing could be sampled. */
+  profileTasks(request: ReturnType<typeof PROFILE_TASKS.request>, signal: AbortSignal): Promise<SampledTasks>;
+  /** Returns the error of a failed task, with a preview of its input if this peer may see that. */
+  explainFailure(key: Key, tls: TlsInfo | undefined, signal: AbortSignal): Promise<unknown>;
+}
+
+/** A request's parameters, of which a missing one is empty, and its peer. */
+interface Asked {
+  readonly get: (name: string) => string;
+  readonly tls: TlsInfo | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** Returns the routes by path. Errors and output can contain arguments and results, so they need `submit`. */
+export function viewRoutes(scheduler: ViewSource): Routes {
+  const graph = ttlCached(scheduler.clock, GRAPH_MS, async (signal) => {
+    return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
+  });
+  const ask = (access: Route["access"], request: (asked: Asked) => ExtensionRequest) =>
+    route(access, (asked) => scheduler.request(request(asked), asked.signal));
+  return {
+    "/dashboard/graph.json": {
+      access: "observe",
+      answer: async () => new Response(await graph(), { headers: { "content-type": "application/json" } }),
+    },
+    "/dashboard/jobs.json": ask("observe", (asked) => {
+      const state = JOB_STATES.find((one) => one === asked.get("state")) ?? null;
+      return { op: "list_jobs", state, ...rangeOf(asked) };
+    }),
+    "/dashboard/job.json": route("observe", (asked) => jobPage(scheduler, asked).catch(nullIfUnknown)),
+    "/dashboard/output.json": route("submit", (asked) => outputPage(scheduler, asked).catch(nullIfUnknown)),
+    "/dashboard/tasks.json": {
+      ...ask("observe", (asked) => ({ op: "task_list", search: searchOf(asked) })),
+      cost: SCAN_COST,
+    },
+    "/dashboard/task.json": ask("observe", ({ get }) => ({ op: "task_page", key: get("key") as Key })),
+    "/dashboard/error.json": ask("submit", ({ get }) => ({ op: "task_error", key: get("key") as Key })),
+    "/dashboard/input.json": {
+      ...route("submit", ({ get, tls, signal }) => scheduler.explainFailure(get("key") as Key, tls, signal)),
+      cost: SCAN_COST, // a preview starts a thread on a worker
+    },
+    "/dashboard/profile.json": {
+      access: "submit",
+      method: "POST", // sampling slows tasks down, so a link on another site must not start it
+      answer: ({ query }, signal) => profile(scheduler, Number(query.get("seconds")), signal),
+    },
+    "/dashboard/log.json": route("administer", (asked) => logPage(scheduler, asked)),
+    "/dashboard/topics.json": route("observe", (asked) => topicPage(scheduler, asked)),
+    "/dashboard/links.json": route("observe", () => {
+      return { security: scheduler.identity(0).security ?? null, links: scheduler.links() };
+    }),
+    // Refusals are lines of the log, so they need the same access.
+    "/dashboard/refusals.json": route("administer", () => scheduler.refusals()),
+  };
+}
+
+function route(access: Route["access"], answer: (asked: Asked) => unknown): Route {
+  return {
+    access,
+    answer: async ({ target, tls }, signal) => {
+      const query = new URL(target, "http://localhost").searchParams;
+      const get = (name: string) => query.get(name) ?? "";
+      return json(await answer({ get, tls, signal }));
+    },
+  };
+}
+
+function rangeOf({ get }: Asked): { offset: number; limit: number } {
+  const count = (name: string) => /^\d{1,12}$/.test(get(name)) ? Number(get(name)) : undefined;
+  return { offset: count("offset") ?? 0, limit: Math.min(count("limit") ?? ROWS_MAX, ROWS_MAX) };
+}
+
+function searchOf(asked: Asked): TaskSearch {
+  const { get } = asked;
+  return {
+    text: get("text"),
+    state: get("state"),
+    job: get("job"),
+    function: get("function"),
+    worker: get("worker"),
+    neededBy: get("neededBy"),
+    needs: get("needs"),
+    showsErrors: !isReadOnly(asked),
+    ...rangeOf(asked),
+  };
+}
+
+/** A page may stay open after its job's record was dropped. That is not a failure to log. */
+function nullIfUnknown(error: unknown): null {
+  if (error instanceof Error && error.name === "KeyError") return null;
+  throw error;
+}
+
+async function jobPage(scheduler: ViewSource, { get, tls, signal }: Asked): Promise<JobPage> {
+  const job = jobFor(
+    { tls },
+    await scheduler.request({ op: "get_job", job: get("job") }, signal) as JobRecord,
+  );
+  return {
+    ...job,
+    slowest: job.slowest.map((run) => ({ ...run, text: keyText(run.key) })),
+    failures: job.failures.map((one) => ({ ...one, text: keyText(one.key) })),
+  };
+}
+
+async function outputPage(scheduler: ViewSource, { get, signal }: Asked): Promise<OutputPage> {
+  const request = { op: "get_job_output", job: get("job"), last: LINES, key: null, timeout: 0 } as const;
+  let lines: readonly JobLine[] = [];
+  let part: Pick<JobOutput, "next" | "hasMore"> = { next: 0, hasMore: true };
+  while (part.hasMore && lines.length < LINES) {
+    const reply = part = await scheduler.request({ ...request, from: part.next }, signal) as JobOutput;
+    lines = lines.concat(reply.lines);
+  }
+  return {
+    lines: lines.map((line) => ({ ...line, source: line.key === null ? "" : keyText(line.key) })),
+    total: part.next,
+  };
+}
+
+async function profile(scheduler: ViewSource, seconds: number, signal: AbortSignal): Promise<Response> {
+  try {
+    const request = PROFILE_TASKS.request({ op: "profile_tasks", seconds });
+    const { calls, notes } = await scheduler.profileTasks(request, signal);
+    return json({ profile: cpuProfileOf(calls), notes });
+  } catch (error) {
+    return text(400, messageOf(error)); // such as that no task is running: not a failure to log
+  }
+}
+
+async function logPage(scheduler: ViewSource, { get, signal }: Asked): Promise<LogPage> {
+  const worker = get("worker") as Address;
+  if (worker === "") {
+    const isQuiet = !isLogged("distributed.scheduler", "info");
+    return { lines: schedulerLog(LINES), remark: isQuiet ? "This scheduler logs only problems" : "" };
+  }
+  try {
+    const lines = await scheduler.workerLog(worker, LINES, signal);
+    if (Array.isArray(lines)) return { lines, remark: "" };
+    return { lines: [], remark: "The worker is not in the cluster. Its log is only on its own stderr" };
+  } catch (error) {
+    return { lines: [], remark: `The worker did not send its log: ${messageOf(error)}` };
+  }
+}
+
+async function topicPage(scheduler: ViewSource, { get, signal }: Asked): Promise<TopicPage> {
+  const all = await scheduler.request({ op: "events", topic: null }, signal) as Record<
+    string,
+    TopicPage["events"]
+  >;
+  const topics = Object.keys(all).filter((topic) => !isTaskOutputTopic(topic));
+  const events = topics.includes(get("topic")) ? all[get("topic")] ?? [] : [];
+  return { topics, events: events.slice(-LINES).reverse() };
+}

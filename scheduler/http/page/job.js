@@ -1,0 +1,160 @@
+/** The page of one job, and the list of its failed tasks. Both show the job's record. */
+
+import { durationOf } from "./jobs.js";
+import { doneText, failuresLink, progressBar, setbacks, totalOf } from "./progress.js";
+import { required } from "./requests.js";
+import { href, target } from "./route.js";
+import {
+  clockTime,
+  colourOf,
+  counted,
+  createElement,
+  dateTime,
+  number,
+  seconds,
+  workerLabel,
+} from "./tools.js";
+import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
+
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").JobPage} JobPage */
+/** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").OutputPage} OutputPage */
+/**
+ * @template Value
+ * @typedef {import("./requests.js").Reply<Value>} Reply
+ */
+
+/** Number of failures on a job's page. The list of its failures has all that the record keeps. */
+const FAILURES_SHOWN = 3;
+
+/** @type {import("./router.js").View<[Reply<JobPage | null>, Reply<OutputPage | null>]>} */
+export const jobView = {
+  tab: "jobs",
+  requests: ({ subject }) => [target("job", { job: subject }), target("output", { job: subject })],
+  render({ subject }, [reply, output], present) {
+    const job = required(reply);
+    if (job === null) return [unknownJob(subject)];
+    const { id, tasks, failures } = job;
+    return [
+      panel(
+        job.name || id,
+        createElement("p", { class: "answer" }, stateMark(job.state), job.reason && `: ${job.reason}`),
+        facts([
+          [
+            "Tasks",
+            createElement("span", {}, ...withCommas(`${doneText(tasks)} done`, ...setbacks(tasks, id, ""))),
+          ],
+          ["Started", dateTime(job.started)],
+          ["Ended", job.ended !== null && dateTime(job.ended)],
+          ["Duration", durationOf(job, present?.time)],
+          ["Exit code", job.exitCode !== null && String(job.exitCode)],
+          ["Program on", job.worker !== null && workerLabel(job.worker)],
+          ["Owner", job.owner],
+          ["Id", id],
+        ]),
+      ),
+      job.functions.length > 0 && panel("Functions", functionTable(job)),
+      tasks.failed > 0 && panel(
+        "Failures",
+        ...failures.slice(0, FAILURES_SHOWN).map(failureEntry),
+        tasks.failed > FAILURES_SHOWN &&
+          note(failuresLink(`More of the ${number(tasks.failed)} failures`, id, "")),
+      ),
+      job.slowest.length > 0 && panel("Slowest runs", slowestTable(job)),
+      outputPanel(output),
+    ];
+  },
+};
+
+/** @type {import("./router.js").View<[Reply<JobPage | null>]>} */
+export const failuresView = {
+  tab: "jobs",
+  requests: ({ subject }) => [target("job", { job: subject })],
+  render({ subject, query: { function: name = "" } }, [reply]) {
+    const job = required(reply);
+    if (job === null) return [unknownJob(subject)];
+    const failed = name === ""
+      ? job.tasks.failed
+      : job.functions.find((one) => one.name === name)?.failed ?? 0;
+    const kept = job.failures.filter((one) => name === "" || one.function === name);
+    const held = href("tasks", "", { state: "erred", job: job.id, function: name });
+    return [panel(
+      `${counted(failed, "failed task")}${name && ` of ${name}`}`,
+      note("In the job ", jobLink(job)),
+      kept.length < failed && note(
+        `A job's record keeps only its first failures, and ${number(kept.length)} of these. `,
+        job.state === "running" && link(held, "List all whose Futures are still held"),
+      ),
+      ...kept.map(failureEntry),
+    )];
+  },
+};
+
+/** @param {string} name */
+function unknownJob(name) {
+  return panel(name, note("The scheduler has no such job. It keeps only the latest jobs."));
+}
+
+/** @param {JobPage} job */
+function functionTable({ id, state, functions }) {
+  const heads = ["Function", "Progress", "Tasks", "Done", "Pending", "Failed", "Skipped", "Cancelled"];
+  const rows = functions.map((one) => [
+    state === "running" ? link(href("tasks", "", { job: id, function: one.name }), one.name) : one.name,
+    progressBar(one, colourOf(one.name)),
+    ...[totalOf(one), one.done, one.pending].map(number),
+    one.failed > 0 ? failuresLink(number(one.failed), id, one.name) : "0",
+    ...[one.skipped, one.cancelled, one.retried].map(number),
+    ...one.runs > 0 ? [seconds(one.seconds / one.runs), seconds(one.seconds)] : ["", ""],
+  ]);
+  return table("Counts by function", [...heads, "Retries", "Mean time", "Total time"], rows);
+}
+
+/** @param {JobPage} job */
+function slowestTable({ slowest }) {
+  return table(
+    "List of the slowest runs",
+    ["Key", "Function", "Worker", "Duration"],
+    slowest.map((run) => [
+      taskLink(run.key, run.text),
+      run.function,
+      run.worker,
+      withCommas(seconds(run.seconds), run.hasFailed && stateMark("failed")),
+    ]),
+  );
+}
+
+/** @param {JobPage["failures"][number]} failure */
+function failureEntry({ key, text, function: name, worker, time, error }) {
+  const where = `${name}${worker && ` on ${workerLabel(worker)}`}, at ${dateTime(time)}`;
+  return createElement(
+    "div",
+    { class: "failure" },
+    createElement("p", {}, taskLink(key, text), " ", createElement("small", {}, where)),
+    error === null
+      ? note('Reading errors needs the access level "submit".')
+      : createElement("pre", {}, error),
+  );
+}
+
+/** @param {Reply<OutputPage | null>} reply */
+function outputPanel({ value, refusal }) {
+  if (!value || value.total === 0) return panel("Output", note(refusal ?? "No output"));
+  const lines = value.lines.flatMap(({ time, source, stream, text, dropped }) => [
+    dropped > 0 && note(`${counted(dropped, "line")} dropped`),
+    createElement(
+      "p",
+      {},
+      createElement("small", { title: source }, `${clockTime(time)} ${source}`),
+      createElement("code", { class: stream }, text),
+    ),
+  ]);
+  const part = `The last ${number(value.lines.length)} of ${counted(value.total, "line")}`;
+  return panel(
+    "Output",
+    value.total > value.lines.length && note(`${part}. "dask job logs" prints all that are kept`),
+    createElement(
+      "div",
+      { class: "output", tabindex: 0, role: "region", "aria-label": "Lines of output" },
+      createElement("div", {}, ...lines),
+    ),
+  );
+}
