@@ -104,7 +104,12 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
       return { seconds: time * (0.5 + chance), nbytes: Math.round(bytes * chance), fails };
     },
   });
-  await using client = await Client.connect(scheduler.address);
+  await using clients = new AsyncDisposableStack();
+  const startJob = async (name: string) =>
+    clients.adopt(
+      await Client.connect(scheduler.address, { name }),
+      (client) => client.close({ cancel: true }),
+    );
   await using browser = await TestBrowser.start();
   const pages = new Map<Look, Page>();
   for (const look of Object.keys(LOOKS) as Look[]) {
@@ -117,23 +122,25 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
     const page = pages.get(look);
     await page?.evaluate(`location.hash = ${JSON.stringify(place)}`);
     await page?.waitForTimeout(2000); // charts do not signal when they are drawn
-    await page?.evaluate("scrollTo(0, 0)");
     const png = await page?.screenshot();
     const webp = await page?.evaluate(`(${smaller})("${png?.toString("base64")}")`) as string;
     await Deno.writeFile(`${folder}/${name}.webp`, Uint8Array.fromBase64(webp));
     printLine(`${folder}/${name}.webp`);
   };
 
+  const client = await startJob("nightly");
   const large = submit(client, 240 * workers);
   await sleep(seconds);
   await take("overview");
   await take("overview-dark", "overview", "dark");
   await take("phone", "overview", "phone");
   await take("workers", "workers");
-  for (const future of large) future.release();
+  await take("job", "job/nightly");
+  await client.cancel(large);
+  await client.close({ cancel: true });
   await sleep(5); // lets the workers finish their running tasks
   isLast = true;
-  const small = submit(client, 40);
+  const small = submit(await startJob("sample"), 40);
   await sleep(3);
   await take("graph", "graph");
   await take("task", `task/${small[0]?.key}`);

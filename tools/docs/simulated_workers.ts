@@ -84,6 +84,8 @@ class SimulatedWorker implements AsyncDisposable {
   readonly #stream: BatchedSend;
   readonly #waiting: ComputeTask[] = [];
   readonly #results = new Map<string, number>();
+  /** The running tasks, each with its start in seconds since the epoch. */
+  readonly #executing = new Map<Key, number>();
   readonly #timers = new Set<ReturnType<typeof setTimeout>>();
   readonly #threads: number[];
   #busySeconds = 0;
@@ -151,7 +153,9 @@ class SimulatedWorker implements AsyncDisposable {
         address: this.#address,
         now: Date.now() / 1000,
         metrics: this.#metrics(),
-        executing: {},
+        executing: Object.fromEntries(
+          Array.from(this.#executing, ([key, start]) => [key, Math.max(Date.now() / 1000 - start, 0)]),
+        ),
         extensions: {},
       }).catch(() => undefined);
       pause = reply?.["heartbeat-interval"] ?? pause;
@@ -208,7 +212,9 @@ class SimulatedWorker implements AsyncDisposable {
       const begin = start + bytes / BANDWIDTH;
       const stop = begin + costs.seconds;
       const thread = this.#threads.shift() ?? 1;
+      this.#executing.set(task.key, begin);
       const end = () => {
+        this.#executing.delete(task.key);
         this.#threads.push(thread);
         this.#busySeconds += costs.seconds;
         if (fetched.length > 0) {
@@ -240,6 +246,7 @@ class SimulatedWorker implements AsyncDisposable {
     const common = { key, run_id, thread, startstops, stimulus_id: `done-${run_id}` };
     if (fails) {
       const error = new RangeError(`No data for ${key}`);
+      error.stack = `${error}\n    at ${key.split("-")[0]} (file:///app/nightly.ts:31:11)`; // not this tool's
       return {
         ...common,
         op: "task-erred",
