@@ -45,7 +45,7 @@ export function clusterSummary(
     running: activity.reduce((sum, { running }) => sum + running.size, 0),
     openRuns: activity.flatMap(({ ws, started }) => blocks.openRuns(ws, started, m.now)),
     slowest: slowestOf(jobs, activity.flatMap(({ started }) => started)),
-    clients: m.clients.size,
+    clients: m.clientCount,
     tasks: m.tasks.size,
     waiting: waitingOf(m),
     jobs: jobs.map((job) => job.summary()),

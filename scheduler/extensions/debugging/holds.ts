@@ -47,6 +47,8 @@ export class Holds<Holder> {
     const cs = m.clients.get(KEPT_INPUTS);
     if (cs !== undefined) releaseKeys(m, cs, [ts.key]);
     if (isLostForGood) m.recommendations.add(ts, State.FORGOTTEN); // the release has replaced that
+    // Not by `removeClient`, because a cancellation that is under way may still send it a report.
+    if (this.#byTask.size === 0) m.clients.delete(KEPT_INPUTS);
   }
 
   /** Gives up all results of a holder. */

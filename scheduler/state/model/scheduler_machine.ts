@@ -245,6 +245,11 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
     return Array.from(first, ({ id }) => programOf(id));
   }
 
+  /** Number of clients, without the internal ones. */
+  get clientCount(): number {
+    return this.clients.values().reduce((count, { isInternal }) => isInternal ? count : count + 1, 0);
+  }
+
   /** Number of ready tasks that wait for a worker. */
   get queuedCount(): number {
     let count = this.restoring.size;

@@ -75,7 +75,7 @@ Deno.test("SchedulerState.retry does not name a task that fails again at once", 
   f.client(ALICE, updateGraph([["p"], ["q", ["p"]], ["r", ["q"]], ["s", ["r"]]]));
   f.client(ALICE, { op: "client-releases-keys", keys: keys("p", "q") });
   f.finish("p");
-  f.finish("q");
+  f.finish("q", 1.1e9); // too large to be kept as the input of a failed task
   f.fail("r");
   f.client(ALICE, updateGraph([["z", ["p"]]]));
   f.fail("p");

@@ -66,9 +66,9 @@ export class ClientQueries {
     this.#m = m;
   }
 
-  /** Number of registered clients. */
+  /** Number of registered clients, without the internal ones. */
   get count(): number {
-    return this.#m.clients.size;
+    return this.#m.clientCount;
   }
 
   /** Whether a client with this name is registered. */

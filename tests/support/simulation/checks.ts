@@ -8,6 +8,7 @@ import type { Program } from "./program.ts";
 import type { SchedulerMember } from "./scheduler_member.ts";
 import type { WorkerMember } from "./worker_member.ts";
 import { check } from "../../../testing/world/world.ts";
+import { KEPT_INPUTS } from "../../../scheduler/state/model/kept_inputs.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 
 /** Most time between two signs of life of a worker that nothing is done to, as a share of what is allowed. */
@@ -86,7 +87,7 @@ export function checkAgreement(cluster: Cluster): void {
     check(given === here, () => `${address} has functions ${here}, and S takes it for ${given}`);
     check(worker.executor.count === 0 && (ws?.processing.size ?? 0) === 0, () => `${address} is still busy`);
   }
-  const clients = machine.clients.keys().filter((id) => id !== FIRE_AND_FORGET);
+  const clients = machine.clients.keys().filter((id) => id !== FIRE_AND_FORGET && id !== KEPT_INPUTS);
   const [known, there] = [listed(clients), listed(programs.map(({ id }) => id))];
   check(known === there, () => `S knows clients ${known}, there are ${there}`);
   for (const program of programs) checkClient(scheduler, program);
