@@ -7,7 +7,7 @@ import { orAborted } from "../../internal/async/deadline.ts";
 import { eventStream } from "./event_stream.ts";
 import type { Route } from "./listener.ts";
 
-/** Maximum milliseconds to wait for the pages. One that works takes about a tenth of a second. */
+/** Maximum milliseconds to wait for the pages. One that works takes about 0.3 s. */
 const WAIT_MS = 2000;
 
 /** Announces the end to pages, each of which closes its stream when it is done. */
