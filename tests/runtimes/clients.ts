@@ -50,6 +50,7 @@ const PRINTED = [
   '"fused" "fused" [{"id":0,"name":"n0"},{"id":0,"name":"n0"}]',
   '"remoteModule" "log.txt"',
   '"error" true true "no more TEA"',
+  '"replay" 1 ["tea"] "no more TEA" "log.txt"',
 ];
 
 function check(

@@ -85,6 +85,10 @@ const security: Security = {
   }, "tea");
   const error = await failing.exception();
   print("error", error instanceof RangeError, error instanceof TaskError, error?.message);
+  const [, mapped = failing] = client.map((text: string): string => JSON.parse(text), ["1", "{"]);
+  const { index } = await mapped.exception() as TaskError;
+  const replayed = await client.replay(failing).catch(({ message }) => message);
+  print("replay", index, await client.inputsOf(failing), replayed, await client.replay(basename));
   print("stack", error?.stack?.split("\n")[1]?.trim());
 
   const factor = 3;
