@@ -181,6 +181,23 @@ Deno.test("Dashboard estimates the time left from each function's duration and t
   assertEquals(left(), { tasks: 3, seconds: 2 * (2 + 10 + 10), isLowerBound: false });
 });
 
+Deno.test("Dashboard gives no time left while a task is overdue by more than that", () => {
+  const fixture = new ExtensionFixture();
+  const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
+  const leftAfter = (seconds: number) => {
+    fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "load-2": seconds } });
+    return picture(fixture).moment.left.seconds;
+  };
+  picture(fixture);
+  submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+  fixture.now += 5;
+  end(fixture, "load-1", 5);
+  fixture.now += 6;
+  assertEquals(leftAfter(6), 5);
+  fixture.now += 6;
+  assertEquals(leftAfter(12), null);
+});
+
 Deno.test("Dashboard gives no time left while some tasks can't run", () => {
   const stoppers: Record<string, (fixture: ExtensionFixture) => void> = {
     "a missing resource": (fixture) => {

@@ -41,11 +41,14 @@ export class TimeLeftEstimate {
       }
     }
     let done = this.#endedSeconds;
+    let overdue = 0;
     for (const ws of m.workers.values()) {
       for (const { ts, seconds } of startedTasks(m, ws)) {
         done += seconds;
         for (const { tally, outcome } of ts.counters) {
-          if (outcome === "pending") work -= Math.min(seconds, meanSeconds(tally));
+          if (outcome !== "pending" || tally.runs === 0) continue;
+          work -= Math.min(seconds, meanSeconds(tally));
+          overdue = Math.max(overdue, seconds - meanSeconds(tally));
         }
       }
     }
@@ -58,7 +61,9 @@ export class TimeLeftEstimate {
     this.#busySeconds = isBusy ? this.#busySeconds + elapsed : 0;
     const isKnown = work > 1e-9 && this.#busySeconds >= WARM_UP_SECONDS;
     const seconds = isKnown ? this.#rate.secondsFor(work) : undefined;
-    return { tasks, seconds: seconds === undefined ? null : Math.ceil(seconds), isLowerBound };
+    // A task that is overdue by more than the estimate may hang, and then decides when the jobs end.
+    const left = seconds === undefined || overdue > Math.ceil(seconds) ? null : Math.ceil(seconds);
+    return { tasks, seconds: left, isLowerBound };
   }
 }
 
