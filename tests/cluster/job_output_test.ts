@@ -32,3 +32,18 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals([lines.at(-1)?.text, dropped + sum(lines, (line) => 1 + line.dropped)], ["4999", 7400]);
   });
 }
+
+Deno.test("get_job_output has the lines that are no valid text in a message, and their worker lives on", async () => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1, security });
+  await using client = await Client.connect(scheduler.address, { security });
+  await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
+  await client.submit(() => {
+    console.log("half of", "😀".slice(0, 1));
+    console.log("\x0142\x01");
+  }).result({ timeout: 20_000 });
+  const request = { job: client.id, from: 0, key: null, last: null, timeout: 0 };
+  const { lines } = await pool.call(scheduler.address, SCHEDULER_OPERATIONS.get_job_output, request);
+  assertEquals(lines.map(({ text }) => text), ["half of \ufffd", "\ufffd42\x01"]);
+});

@@ -68,3 +68,11 @@ Deno.test("ProgramOutputSender numbers its lines, and repeats as many as a recor
   ]);
   assertEquals(clock.timers.size, 0);
 });
+
+Deno.test("ProgramOutputSender sends no text that a message would turn into a key", () => {
+  const sent: ProgramOutput[] = [];
+  const sender = new ProgramOutputSender("j" as JobId, new ManualClock(), (message) => sent.push(message));
+  sender.write("stdout", "\x0142");
+  sender.flush();
+  assertEquals(sent[0]?.lines[0]?.text, "\ufffd42");
+});

@@ -13,6 +13,7 @@ import {
   OUTPUT_SIZE_MAX,
   type OutputLine,
   type ProgramOutput,
+  sendableText,
 } from "../../protocol/messages/streams/job_output.ts";
 
 /** Milliseconds for which lines are collected. With the bounds on the kept lines, this limits the traffic. */
@@ -40,7 +41,7 @@ export class ProgramOutputSender {
 
   /** Adds a line, without its line break. */
   write(stream: JobLine["stream"], given: string): void {
-    const text = shortened(given, LINE_CHARACTERS_MAX);
+    const text = shortened(sendableText(given), LINE_CHARACTERS_MAX);
     const level = stream === "stdout" ? "info" : "error";
     const line = { time: this.#clock.time(), key: null, attempt: 1, level, text } as const;
     this.#kept.push(line);

@@ -4,7 +4,11 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { OutputLine, TaskOutput } from "../../protocol/messages/streams/job_output.ts";
+import {
+  type OutputLine,
+  sendableText,
+  type TaskOutput,
+} from "../../protocol/messages/streams/job_output.ts";
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { ConsoleLine } from "../executor/executor.ts";
 import { LineRate, Tails } from "../executor/output_limit.ts";
@@ -31,8 +35,8 @@ export class TaskOutputSender {
   }
 
   /** Sends a line, or holds it back. */
-  add({ program, dropped, ...given }: ConsoleLine): void {
-    const line = { time: this.#clock.time(), ...given };
+  add({ program, dropped, text, ...given }: ConsoleLine): void {
+    const line = { time: this.#clock.time(), ...given, text: sendableText(text) };
     if (this.#isPaused) return this.#tails.add(program, line, dropped, OUTAGE_LINES);
     if (this.isUnlimited || this.#rate.admits(this.#clock.now())) {
       this.flush();

@@ -2,6 +2,7 @@
  * Not in Dask: the messages in which a worker sends a job's console output, and the bounds on that output.
  */
 
+import { MARK } from "../../msgpack/canonical_keys.ts";
 import type { JobId } from "../monitoring/jobs.ts";
 import {
   checkArray,
@@ -27,6 +28,14 @@ const LINE_SIZE_MIN = 100;
 /** Returns what a line counts towards the bounds on output: about its characters. */
 export function lineSize({ key, text }: Pick<OutputLine, "key" | "text">): number {
   return Math.max(text.length + (key?.length ?? 0), LINE_SIZE_MIN);
+}
+
+/**
+ * Returns a line's text with U+FFFD for what a message can't carry: lone surrogates, and a first character
+ * that would make the encoder take the text for a task key.
+ */
+export function sendableText(text: string): string {
+  return (text.startsWith(MARK) ? `\ufffd${text.slice(1)}` : text).toWellFormed();
 }
 
 /** Log level of console output. */
