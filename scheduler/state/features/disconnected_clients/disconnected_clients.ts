@@ -96,6 +96,7 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
     m.emit({ event: "client-reconnected", client });
     if (session.isJournaled === true && m.journal !== null) {
       m.outbox.sendToClient(cs, { op: "durable", number: cs.lastDurable, epoch: m.journal.epoch });
+      m.journal.clientChanged(cs); // it may have missed that commits succeed again
     }
     sendWantedKeys(m, cs);
     this.#changedResults.askAgain(cs);

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { JournalFixture } from "../../../../tests/support/journal/journal_fixture.ts";
 import { A, ALICE, B } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
-import { updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
+import { namedGraph, updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
 
 const FULL = "The disk is full";
 
@@ -169,4 +169,19 @@ Deno.test("A client is warned once that its fire-and-forget tasks were refused w
   const warnings = f.take(ALICE, "event");
   assertEquals(warnings.map(({ topic }) => topic), ["warn"]);
   assertMatch(JSON.stringify(warnings), /fireAndForget will not run: .*The disk is full/);
+});
+
+Deno.test("Commits tells a client that was away that its uncommitted results are safe", () => {
+  const f = new JournalFixture();
+  f.send(namedGraph([["load-1"], ["use-1", ["load-1"]]]));
+  f.commit();
+  for (const key of ["load-1", "use-1"]) f.finish(key);
+  f.endCommit(FULL);
+  assertEquals(f.take(ALICE, "uncommitted").map(({ key }) => key), ["use-1"]);
+  f.handle({ op: "client-disconnected", client: ALICE });
+  f.commit();
+  f.take(ALICE); // lost with the connection
+  f.resume();
+  f.commit();
+  assertEquals(f.take(ALICE, "durable").at(-1), { op: "durable", number: 1 });
 });
