@@ -8,8 +8,8 @@ const MESSAGE_MAX = 1000;
 
 /** Returns an error's name, message, stack and causes. A long message leaves room for the stack. */
 export function errorText({ name, message, stack = "", cause }: RemoteErrorInfo): string {
-  const head = `${name}: ${message}`;
-  const frames = stack.replace(head, "").replace(/^\n+/, "").trimEnd();
+  const head = message === "" ? name : `${name}: ${message}`;
+  const frames = `\n${stack}\n`.replace(`\n${head}\n`, "\n").replace(/^\n+/, "").trimEnd();
   const causes = cause === undefined ? "" : `Caused by: ${errorText(cause)}`;
   return [shortened(head, MESSAGE_MAX), frames, causes].filter(Boolean).join("\n");
 }
