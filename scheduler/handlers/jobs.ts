@@ -5,7 +5,9 @@ import type { Comm } from "../../comm/core/comm.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JobList, JobOutput, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
 import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { Driver } from "../driver/driver.ts";
 import { jobFor } from "../driver/read_only_redaction.ts";
 import type { Job } from "../state/model/job.ts";
@@ -24,12 +26,14 @@ export function jobHandlers(
   };
   return {
     list_jobs: async (request, _comm, signal) => await driver.request(request, signal) as JobList,
-    get_job: async (request, comm, signal) =>
-      jobFor(comm, await driver.request(request, signal) as JobRecord),
+    get_job: async (request, comm, signal) => {
+      const job = jobFor(comm, await driver.request(request, signal) as JobRecord);
+      return { ...job, slowest: job.slowest.map(withKeyText), failures: job.failures.map(withKeyText) };
+    },
     get_job_output: async (request, _comm, signal) => {
       const output = await driver.request(request, signal) as JobOutput;
       await driver.committed(signal); // or a restart could give the position `next` to another line
-      return output;
+      return { ...output, lines: output.lines.map(withKeyText) };
     },
     cancel_job: async ({ op, job }, comm, signal) => {
       const id = await ownJob(op, job, comm, signal);
@@ -42,4 +46,9 @@ export function jobHandlers(
       return null;
     },
   };
+}
+
+/** Writes a row's key as users see it. A tuple key would otherwise arrive as a list. */
+function withKeyText<Row extends { readonly key: Key | null }>(row: Row): Row {
+  return { ...row, key: row.key === null ? null : keyText(row.key) };
 }

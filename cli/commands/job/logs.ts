@@ -9,7 +9,6 @@ import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type { JobLine, JobOutput, JobRecord } from "../../../protocol/messages/monitoring/jobs.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { JOURNAL_WAIT_MS } from "../../../protocol/messages/types/journal.ts";
-import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { type Flags, wholeNumber } from "../../flags/flags.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText, timeText } from "../job_text.ts";
@@ -29,7 +28,7 @@ const COLOURS = /\x1b\[[\d;]*m/g;
 
 const FLAGS: Flags = {
   follow: { type: "boolean", help: "Also print new lines, until the job ends" },
-  key: { type: "string", value: "KEY", help: "Only the lines of the task with this key" },
+  key: { type: "string", value: "KEY", help: "Only the lines of the task or actor with this key" },
   lines: { type: "string", value: "N", help: "Start with the last N lines" },
   timestamps: { type: "boolean", help: "Begin each line with its time" },
 };
@@ -111,7 +110,7 @@ function print({ lines, dropped }: JobOutput, { key, hasTimes }: Selection): voi
  * Returns a line for the terminal. Each part of a task's line has the key, so none can pass for another's.
  */
 function lineText({ time, key, text }: JobLine, hasTime: boolean): string {
-  const prefix = (hasTime ? `${timeText(time)} ` : "") + (key === null ? "" : `${printable(keyText(key))}: `);
+  const prefix = (hasTime ? `${timeText(time)} ` : "") + (key === null ? "" : `${printable(key)}: `);
   return printableLines(text.replaceAll(COLOURS, "")).split("\n").map((part) => `${prefix}${part}\n`).join(
     "",
   );
