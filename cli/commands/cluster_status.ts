@@ -5,7 +5,7 @@ import { isPython } from "../../comm/core/handshake.ts";
 import { type CamelCased, camelCased } from "../../protocol/messages/monitoring/camel_case.ts";
 import { type Address, isRecord, MessageError } from "../../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
-import type { JobList } from "../../protocol/messages/monitoring/jobs.ts";
+import type { JobList, JobState } from "../../protocol/messages/monitoring/jobs.ts";
 import { type FieldsOf, type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,
@@ -36,11 +36,16 @@ export interface ClusterStatus {
   readonly now: number;
 }
 
-/** Requests the status from the scheduler at the other end of `comm`. */
+/**
+ * Requests the status from the scheduler at the other end of `comm`.
+ *
+ * @param state Lists only the jobs in this state.
+ */
 export async function requestStatus(
   comm: Comm,
   address: Address,
   signal: AbortSignal | undefined,
+  state: JobState | null = null,
 ): Promise<ClusterStatus> {
   const ask = async <Request, Reply>(operation: Operation<Request, Reply>, fields: FieldsOf<Request>) => {
     try {
@@ -63,7 +68,7 @@ export async function requestStatus(
   return {
     identity: camelCased(answer),
     tasks: await ask(prefixStates, {}),
-    jobs: isOurs ? await ask(listJobs, { offset: 0, limit: JOBS_MAX, state: null }) : undefined,
+    jobs: isOurs ? await ask(listJobs, { offset: 0, limit: JOBS_MAX, state }) : undefined,
     connections: isOurs ? await ask(links, {}) : undefined,
     tls: comm.tls,
     now: Date.now() / 1000,

@@ -7,10 +7,10 @@ import type {
   JobFailure,
   JobList,
   JobRecord,
+  JobRun,
   JobSummary,
   TaskCounts,
 } from "../../protocol/messages/monitoring/jobs.ts";
-import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { table } from "../program/table.ts";
 
 /** The outcomes of tasks, in the order of their columns. */
@@ -44,13 +44,10 @@ export function jobText(job: JobRecord, now: number): string {
     ...ended === null ? [] : [`Ended    ${timeText(ended)}, after ${durationOf(job, now)}`],
     `Tasks    ${countsText(tasks)}`,
   ];
-  const runs = slowest.map((
-    { key, function: name, worker, seconds, hasFailed },
-  ) => [keyText(key), name, worker, runText(seconds) + (hasFailed ? ", failed" : "")]);
   const sections = [
     head.map(printable).join("\n"),
     ...functions.length === 0 ? [] : [functionTable(functions)],
-    ...runs.length === 0 ? [] : [table(["slowest task", "function", "worker", "time"], runs)],
+    ...slowest.length === 0 ? [] : [runTable(slowest)],
     ...failures.map(failureText),
     ...tasks.failed > failures.length ? [`… and ${tasks.failed - failures.length} more failed tasks`] : [],
   ];
@@ -93,10 +90,20 @@ function functionTable(functions: readonly FunctionTotals[]): string {
   return table(["function", ...OUTCOMES, "retried", "mean", "total"], rows);
 }
 
-function failureText({ key, function: name, worker, time, error }: JobFailure): string {
-  const title = `Task ${keyText(key)} (${name}) failed${worker === "" ? "" : ` on ${worker}`} at ${
-    timeText(time)
-  }`;
+function runTable(runs: readonly JobRun[]): string {
+  const rows = runs.map((run) => [
+    run.key,
+    run.function,
+    run.index ?? "-",
+    run.worker,
+    runText(run.seconds) + (run.hasFailed ? ", failed" : ""),
+  ]);
+  return table(["slowest task", "function", "index", "worker", "time"], rows);
+}
+
+function failureText({ key, index, function: name, worker, time, error }: JobFailure): string {
+  const task = `${key} (${name}${index === undefined ? "" : `, index ${index} of its map`})`;
+  const title = `Task ${task} failed${worker === "" ? "" : ` on ${worker}`} at ${timeText(time)}`;
   const text = error ?? '(reading errors needs the access level "submit")';
   return `${printable(title)}\n${printableLines(text.trimEnd()).replaceAll(/^/gm, "  ")}`;
 }

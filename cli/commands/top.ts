@@ -55,7 +55,7 @@ export interface Sample {
 
 async function requestSample(comm: Comm, address: Address, signal: AbortSignal): Promise<Sample> {
   const { performance, call_stack: callStack } = SCHEDULER_OPERATIONS;
-  const status = await requestStatus(comm, address, signal);
+  const status = await requestStatus(comm, address, signal, "running");
   const facts = isPython(comm.peerInfo) ? undefined : await call(comm, performance, {}, signal);
   const running = await call(comm, callStack, { keys: null }, signal) as Sample["running"];
   return { status, durations: facts && metricsFrom(facts).durations, running };
@@ -63,7 +63,7 @@ async function requestSample(comm: Comm, address: Address, signal: AbortSignal):
 
 /** Returns the screen that `top` draws. Rates are computed against the previous sample, `before`. */
 export function topText(now: Sample, before: Sample | undefined): string {
-  const { identity, tasks = {}, now: time } = now.status;
+  const { identity, tasks = {}, jobs, now: time } = now.status;
   const tasksRunning = Object.entries(now.running).flatMap(([worker, own]) => {
     return Object.entries(own).map(([key, lines]) => ({ key, worker, seconds: secondsIn(lines.at(-1)) }));
   });
@@ -93,10 +93,9 @@ export function topText(now: Sample, before: Sample | undefined): string {
     (b.metrics?.cpu ?? 0) - (a.metrics?.cpu ?? 0)
   );
   const longest = tasksRunning.sort((a, b) => b.seconds - a.seconds);
-  const jobs = now.status.jobs?.jobs.filter(({ state }) => state === "running") ?? [];
   return [
     head,
-    ...jobs.length === 0 ? [] : [jobTable({ jobs, total: jobs.length }, time)],
+    ...jobs === undefined || jobs.total === 0 ? [] : [jobTable(jobs, time)],
     table(
       ["prefix", "processing", "waiting", "erred", "done/s", "median", "95 %", "waits"],
       prefixes.slice(0, PREFIXES),

@@ -86,7 +86,11 @@ Deno.test("dask job shows a job's state, counts, errors and output after its pro
   assertMatch(status.stdout, row);
   assertMatch(show.stdout, /^State +failed\n[^]*^Tasks +3 done, 1 failed$/m);
   assertMatch(show.stdout, /^load +0 +2 +1 +0 +0 +0 +[\d.]+ m?s +[\d.]+ m?s$/m);
-  assertMatch(show.stdout, /^Task load-\S+ \(load\) failed on w0 at .*\n {2}RangeError.* data/m);
+  assertMatch(
+    show.stdout,
+    /^Task load-\S+ \(load, index 1 of its map\) failed on w0 at .*\n {2}RangeError.* data/m,
+  );
+  assertMatch(show.stdout, /^load-\S+ +load +2 +w0 +[\d.]+ m?s$/m);
   assertMatch(logs.stdout, /^(load-\S+): loading 2 red \\u\{1b\}\[2J\n\1: second line$/m);
   assert(![list, show, logs].some(({ stdout }) => stdout.includes("\x1b")));
   // Each line is either there or counted, at the place where it is missing.
@@ -215,4 +219,18 @@ Deno.test("dask job gives an observer counts, but neither errors nor output, and
     assertEquals([code, stdout], [1, ""]);
     assertMatch(stderr, /^dask: .*CN=watchers.* submit/);
   }
+});
+
+Deno.test("dask top lists the running jobs, and says how many it leaves out", async () => {
+  await using cluster = await ProcessCluster.start(1);
+  await using clients = new AsyncDisposableStack();
+  for (let i = 0; i < 14; i++) {
+    const options = { security: cluster.certificates.security, name: `job ${i}` };
+    const client = clients.use(await Client.connect(cluster.address, options));
+    await client.submit(() => 1).result();
+    if (i >= 12) await client.close();
+  }
+  await using top = new User(cluster.address, cluster.certificates).start("top");
+  await top.line(/^worker /m, { stream: "stdout" });
+  assertMatch(top.stdout, / job 11 .* running [^]* job 2 .*\n… and 2 more jobs\n/);
 });

@@ -40,14 +40,20 @@ export interface FunctionTotals extends TaskCounts {
   readonly seconds: number;
 }
 
-/** One of a job's slowest runs. */
-export interface JobRun {
+/** A task that a job's record names. */
+export interface JobTask {
   /** Key of the task. */
   readonly key: Key;
+  /** Position of the task in its `map`, from 0; absent if it is not known. */
+  readonly index?: number;
   /** {@linkcode FunctionTotals.name} of its function. */
   readonly function: string;
-  /** Name of the worker. */
+  /** Name of the worker; empty if the task ran on none. */
   readonly worker: string;
+}
+
+/** One of a job's slowest runs. */
+export interface JobRun extends JobTask {
   /** Duration in seconds. */
   readonly seconds: number;
   /** Whether the run failed. */
@@ -55,13 +61,7 @@ export interface JobRun {
 }
 
 /** One of a job's first failed tasks. */
-export interface JobFailure {
-  /** Key of the task. */
-  readonly key: Key;
-  /** {@linkcode FunctionTotals.name} of its function. */
-  readonly function: string;
-  /** Name of the worker; empty if the task failed on none. */
-  readonly worker: string;
+export interface JobFailure extends JobTask {
   /** Time of the failure, in seconds since the epoch. */
   readonly time: number;
   /** The error's name, message and stack, shortened. Null if the caller may not read errors. */

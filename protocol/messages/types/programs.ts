@@ -29,3 +29,8 @@ export function programOf(client: ClientId): ProgramId { // hot: per task
   const id: string = client;
   return (id.startsWith(OF_TASK) ? id.slice(OF_TASK.length, id.lastIndexOf(")")) : id) as ProgramId;
 }
+
+/** Returns the `name` that a client was given, which its id has before a UUID; undefined if it has none. */
+export function nameOf(client: ClientId): string | undefined {
+  return /^Client-(.+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/s.exec(client)?.[1];
+}

@@ -5,6 +5,7 @@ import type { GetJobOutput } from "../../../protocol/messages/requests/jobs.ts";
 import type { OutputLine } from "../../../protocol/messages/streams/job_output.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { programOf } from "../../../protocol/messages/types/programs.ts";
+import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { JournalFixture } from "../../../tests/support/journal/journal_fixture.ts";
 import { A, ALICE, B } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { namedGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
@@ -139,4 +140,18 @@ Deno.test("JobOutputs takes each line of a detached program once, and only from 
   send(A, 0, "0", "1", "2", "3");
   send(A, 6, "6");
   assertEquals(fixture.read({ job }), ["0", "1", "2", "3", 2, "6"]);
+});
+
+Deno.test("get_job_output selects tasks by the keys that users see, and an actor with its calls", () => {
+  const fixture = new Fixture();
+  const keys = [
+    canonicalKey(["load", 0]) as string,
+    "Counter-1",
+    "Counter-1#7",
+    "Counter-1#x",
+    "Counter-10#1",
+  ];
+  for (const [i, key] of keys.entries()) fixture.print([`line ${i}`], { key });
+  assertEquals(fixture.read({ key: "('load', 0)" }), ["line 0"]);
+  assertEquals(fixture.read({ key: "Counter-1" }), ["line 1", "line 2"]);
 });

@@ -19,6 +19,9 @@ const PAGE_SIZE = OUTPUT_SIZE_MAX / 100;
 /** Size at which a reply is full. */
 const REPLY_SIZE = OUTPUT_SIZE_MAX / 4;
 
+/** What the key of a call adds to the key of its actor. */
+const CALL_NUMBER = /#\d+$/;
+
 interface Page {
   /** Position of the first line. */
   readonly start: number;
@@ -110,7 +113,8 @@ export class OutputBuffer {
   /** Answers a request with the lines that there are now. */
   read({ from, key, last }: GetJobOutput, hasEnded: boolean): JobOutput {
     const isWanted = (line: OutputLineFact) =>
-      key === null || (line.key !== null && keyText(line.key) === key);
+      key === null ||
+      (line.key !== null && [keyText(line.key), line.key.replace(CALL_NUMBER, "")].includes(key));
     let next = Math.min(from, this.#end);
     if (last !== null) next = Math.max(next, this.#startOfLast(last, isWanted));
     const lines: JobLine[] = [];

@@ -3,7 +3,7 @@
  * `stimulus_cancel`, …).
  */
 
-import { isTaskClient } from "../../../protocol/messages/types/programs.ts";
+import { isTaskClient, nameOf } from "../../../protocol/messages/types/programs.ts";
 import { assert } from "../../../internal/assert.ts";
 import type { CancelKeys } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -35,7 +35,7 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   }
   const cs = new ClientState(client, m.now, session);
   cs.isReadOnly = isReadOnly;
-  cs.jobName = stimulus.jobName ?? cs.jobName;
+  cs.jobName = stimulus.jobName ?? nameOf(client) ?? cs.jobName; // Python sends no `job_name`
   cs.owner = stimulus.owner ?? null;
   cs.plainDetails.submitterIdentity = cs.owner?.identity ?? "";
   cs.openedBy = task ?? null;

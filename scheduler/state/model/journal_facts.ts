@@ -252,6 +252,7 @@ export interface OutputLineFact {
 /** A task that a job's record names. */
 interface NamedTaskFact {
   readonly key: Key;
+  readonly index?: number;
   readonly function: string;
   readonly worker: string;
 }

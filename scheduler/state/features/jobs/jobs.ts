@@ -172,7 +172,8 @@ export class Jobs implements JobHooks, Feature {
     if (job === undefined) return;
     const tally = job.tallyOf(name);
     tally.failed.size++;
-    if (addFailure(job, tally, key, { worker: "", time: this.#m.now, exception })) this.#storeFailures(job);
+    const failure = { worker: "", time: this.#m.now, exception };
+    if (addFailure(job, tally, { key, mapIndex: -1 }, failure)) this.#storeFailures(job);
     this.#touch(job);
   }
 
@@ -208,11 +209,11 @@ export class Jobs implements JobHooks, Feature {
     return to;
   }
 
-  #failed(job: Job, tally: Tally, { key, failure }: TaskState): void {
+  #failed(job: Job, tally: Tally, ts: TaskState): void {
     const { now: time, workers } = this.#m;
-    const { worker: address, exception = null } = failure ?? {};
+    const { worker: address, exception = null } = ts.failure ?? {};
     const worker = address === undefined ? "" : workers.get(address)?.name ?? address;
-    if (addFailure(job, tally, key, { worker, time, exception })) this.#storeFailures(job);
+    if (addFailure(job, tally, ts, { worker, time, exception })) this.#storeFailures(job);
   }
 
   // hot: per task
@@ -225,7 +226,7 @@ export class Jobs implements JobHooks, Feature {
       if (seconds === undefined) continue;
       tally.runs++;
       tally.seconds += seconds;
-      addRun(job, tally, ts.key, ws.name, seconds, hasFailed);
+      addRun(job, tally, ts, ws.name, seconds, hasFailed);
     }
   }
 

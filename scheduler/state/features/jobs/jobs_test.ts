@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
+import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { type ProgramId, taskClientName } from "../../../../protocol/messages/types/programs.ts";
 import { encodeError } from "../../../../protocol/values/errors/remote_error.ts";
 import { JobsFixture, nonZero } from "../../../../tests/support/scheduler/jobs_fixture.ts";
@@ -261,4 +261,14 @@ Deno.test("Jobs keeps the running jobs, the detached ones and the latest of 10,0
   assertEquals([ids.size, names.length], [10_000, ENDED_MAX + 2]);
   assertEquals([...names.slice(0, 2), ...names.slice(-2)], ["long", "load-9999", "load-9800", "nightly"]);
   assertEquals(jobs.ofProgram("load-0" as ProgramId), undefined);
+});
+
+Deno.test("Jobs takes the name of a Python program from its client's id", () => {
+  const fixture = new JobsFixture();
+  for (const [i, name] of ["", "my-etl-"].entries()) {
+    const client = `Client-${name}4aab3375-0940-11f2-8d46-02fc00000001` as ClientId;
+    fixture.handle({ op: "add-client", ask: -1, client });
+    fixture.submit(client, [`load-${i}`]);
+  }
+  assertEquals(fixture.list().jobs.map(({ name }) => name), ["my-etl", "unnamed"]);
 });
