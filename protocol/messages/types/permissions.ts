@@ -139,11 +139,16 @@ const isBelow = (folder: string, path: string): boolean =>
 const isHost = (host: string, place: string): boolean =>
   place === host || (place.startsWith(`${host}:`) && /^:\d+$/.test(place.slice(host.length)));
 
+/** As in Deno, a final `*` stands for any rest of a name. */
+const isVariable = (pattern: string, name: string): boolean =>
+  pattern.endsWith("*") ? name.replace(/\*$/, "").startsWith(pattern.slice(0, -1)) : name === pattern;
+
 /**
  * For each permission, a function that returns whether the value `outer` allows everything that `inner`
  * allows. For permissions that are not listed, the two values must be equal.
  */
 const COVERS: { readonly [Name in PermissionName]?: (outer: string, inner: string) => boolean } = {
+  env: isVariable,
   ffi: isBelow,
   import: isHost,
   net: isHost,

@@ -60,6 +60,13 @@ Deno.test("excessOf finds what one set allows beyond another", () => {
   }
 });
 
+Deno.test("excessOf reads a final * of a variable as Deno does", () => {
+  const excess = (inner: string, outer: string) => excessOf({ env: [inner] }, { env: [outer] });
+  for (const inner of ["JOB_DAY", "JOB_*", "JOB_A*"]) assertEquals(excess(inner, "JOB_*"), undefined);
+  for (const inner of ["JOB", "JOB*", "*"]) assertEquals(excess(inner, "JOB_*"), `env=${inner}`);
+  assertEquals([excess("JOB_*", "JOB_"), excess("JOB_*", "JOB_**")], ["env=JOB_*", "env=JOB_*"]);
+});
+
 Deno.test("areSame holds only if neither allows more than the other", () => {
   const [folder, below] = [{ read: ["/data"] }, { read: ["/data/in"] }];
   assertEquals([areSame(folder, below), areSame(below, folder)], [false, false]);
