@@ -7,7 +7,7 @@ import type { Lock } from "./lock_file.ts";
 export interface UploadedProgram {
   /** URL of the main module. */
   readonly main: string;
-  /** Source of each local module, by URL. */
+  /** Source of each local module, and each file that is imported as text, by URL. */
   readonly texts: Readonly<Record<string, string>>;
   /**
    * By a module's URL: what its specifiers mean. Packages have exact versions. Relative paths are left out.

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from
 import { LocalCluster } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
+import { PERMISSION_NAMES } from "../../protocol/messages/types/permissions.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { JobCluster } from "../support/clusters/job_cluster.ts";
 import { Folder } from "../support/files/files.ts";
@@ -153,3 +154,24 @@ Deno.test(
     assertEquals(isAlive(pid), false);
   },
 );
+
+Deno.test("The children of a detached job end, if only its sandbox may signal them", ON_LINUX, async (t) => {
+  await using cluster = await JobCluster.start();
+  const flags = ["--executor", "processes", "--task-permissions", PERMISSION_NAMES.join()];
+  await cluster.startWorker([`--allow-run=${Deno.execPath()}`], flags);
+  const endings = { "exits": "Deno.exit(3);", "is cancelled": "" };
+  for (const [name, ending] of Object.entries(endings)) {
+    await t.step(`when the program ${name}`, async () => {
+      cluster.write(
+        "parent.ts",
+        `const child = new Deno.Command("sleep", { args: ["600"] }).spawn();
+        console.log("pids", Deno.pid, child.pid); ${ending}`,
+      );
+      const command = cluster.follow("parent.ts");
+      const [, child = 0] = await pidsOf(command);
+      if (ending === "") await cluster.ask("ann", CANCEL, { job: "parent.ts" });
+      assertEquals((await command.ended).code, ending === "" ? 1 : 3);
+      await untilEnded(child);
+    });
+  }
+});

@@ -80,6 +80,23 @@ Deno.test("dask job submit", async (t) => {
     },
   );
 
+  await t.step("gives a program the files that it imports as text, unchanged", async () => {
+    const texts = ["SELECT 'é';\r\n", 'import "./absent.ts"; let x: number;', "export const n: number = 1;"];
+    ["query.sql", "template.ts", "both.ts"].forEach((name, i) =>
+      cluster.write(`lib/${name}`, texts[i] ?? "")
+    );
+    cluster.write("lib/uses_both.ts", 'export { n } from "./both.ts";');
+    const { stdout, stderr } = await run(
+      "texts.ts",
+      `import query from "lib/query.sql" with { type: "text" };
+      import template from "./lib/template.ts" with { type: "text" };
+      import both from "./lib/both.ts" with { type: "text" };
+      import { n } from "./lib/uses_both.ts";
+      console.log(JSON.stringify([query, template, both, n]));`,
+    );
+    assertEquals(stdout, `${JSON.stringify([...texts, 1])}\n`, stderr);
+  });
+
   await t.step("exits with the program's code, also if that leaves its client open", async () => {
     const source =
       `${CONNECT} client.submit(() => new Promise(() => {})); await client.nthreads(); Deno.exit(7);`;
@@ -184,6 +201,7 @@ Deno.test("dask job submit", async (t) => {
     const cases: readonly (readonly [string, string[], RegExp])[] = [
       ['import "./absent.ts";', [], /bad.ts", which imports ".\/absent.ts": Module not found/],
       ["const = 1;", [], /Cannot upload ".*bad.ts": /],
+      ["const d = () => {}; class A { @d m() {} }", [], /Cannot upload ".*bad.ts": it has decorators/],
       ["", ["--cwd", "/no/such"], /lacks the working directory "\/no\/such".*--cwd/],
       ["", ["--env", "NOT_SET_HERE"], /--env NOT_SET_HERE: that variable is not set/],
     ];
@@ -199,7 +217,7 @@ Deno.test("dask job submit", async (t) => {
     worker.kill();
     await worker.ended;
     const data = cluster.write("data/a.txt", "a");
-    const flags = ["--executor", "processes", "--task-permissions", `read=${cluster.project}/data`];
+    const flags = ["--executor", "processes", "--task-permissions", `read=${cluster.project}/data,env=DA*`];
     await cluster.startWorker([`--allow-run=${Deno.execPath()}`, "--allow-env"], flags);
     const { code, stdout, stderr } = await run(
       "sandbox.ts",
@@ -208,21 +226,34 @@ Deno.test("dask job submit", async (t) => {
       const read = (path) => Deno.readTextFileSync(path);
       console.log(read("${data}"), Deno.env.get("DAY"), await client.submit(convert, 2).result(), import.meta.main);
       await attempt(() => read("${cluster.path("worker.yaml")}"));
+      await attempt(() => import(Deno.args[0], { with: { type: "text" } }));
       await attempt(() => Deno.env.get("HOME"));
       await attempt(() => client.submit(read, "${cluster.path("worker.yaml")}").result());
       await attempt(() => client.with({ permissions: "net" }));
       Deno.exitCode = 4;`,
-      ...["--env", "DAY=5"],
+      ...["--env", "DAY=5", "--", cluster.path("worker.yaml")],
     );
     assertMatch(
       stdout,
-      /^a 5 4 true\n(?:.*Requires (?:read|env) access.*\n){3}.*can't have the permission "net"/,
+      /^a 5 4 true\n(?:.*Requires (?:read|env) access.*\n){4}.*can't have the permission "net"/,
       stderr,
     );
     assertEquals(code, 4);
+  });
+
+  await t.step("shows an error with its cause in a sandbox too", async () => {
+    const { code, stderr } = await cluster.submit(["late.ts", "--wait"]);
+    assertMatch(stderr, /RangeError: in the program\n[^]*late.ts:4:13[^]*in a task\n[^]*late.ts:3:/);
+    assertEquals(code, 1);
     assertMatch(
-      (await cluster.submit(["late.ts", "--wait"])).stderr,
-      /RangeError: in the program\n.*late.ts:4:13/,
+      (await cluster.submit(["unlinked.ts", "--wait"])).stderr,
+      /not provide an export named 'absent'/,
     );
+  });
+
+  await t.step("refuses a variable that the sandbox lacks, with which Deno could leave it", async () => {
+    const { code, stderr } = await run("proxy.ts", "", "--env", "HTTP_PROXY=http://127.0.0.1:1");
+    assertMatch(stderr, /its sandbox lacks the permission "env=HTTP_PROXY".*--task-permissions/);
+    assertEquals(code, 1);
   });
 });

@@ -19,9 +19,6 @@ import type {} from "./program/sandbox_entry.ts";
 
 const ENTRY = packageModule("worker/jobs/program/entry.ts");
 
-/** Matches the variables that configure Deno itself. */
-const OF_DENO = /^(?:DENO|NODE|NPM|JSR|OTEL)_/i;
-
 /** Matches the variables that can hold a worker's keys or their paths. */
 const OF_CREDENTIALS = /^DASK_(?:.*_TLS(?:_|$)|CONFIG$|INTERNAL_INHERIT_CONFIG$|DISTRIBUTED(?:__COMM)?$)/i;
 
@@ -47,8 +44,11 @@ export async function jobRefusal(
   if (!runtime.may({ name: "net", host: `${LOOPBACK}:0` })) {
     return `it may not listen on loopback. Give the worker --allow-net=${LOOPBACK}`;
   }
-  const excess = sandbox && excessOf({ env: variables.filter((name) => OF_DENO.test(name)) }, sandbox);
-  if (excess !== undefined) return `its sandbox lacks the permission "${excess}" (--task-permissions)`;
+  // Deno itself obeys many variables, and ignores permissions then: `HTTP_PROXY` would reach any host.
+  const excess = sandbox && excessOf({ env: variables }, sandbox);
+  if (excess !== undefined) {
+    return `its sandbox lacks the permission "${excess}". Add that to its --task-permissions, or leave out that --env`;
+  }
   if (!runtime.may({ name: "read", path: cwd })) {
     return `it may not read the working directory "${cwd}". Give the worker --allow-read for that, or use --cwd`;
   }
@@ -70,7 +70,7 @@ export async function prepareLaunch(
   await cacheEntry(command, ENTRY);
   const ofTasks = sandbox ?? await ownPermissions(ENTRY);
   if (needsLibraries(ofTasks)) await fetchLibraries();
-  // The program may read the variables that it is given.
+  // The program may read the variables that it is given. A sandbox allows that already.
   const permissions = withValues(withAbsolutePaths(ofTasks), "env", Object.keys(env));
   return (port) => {
     const place = `${LOOPBACK}:${port}`;
@@ -92,6 +92,33 @@ export async function prepareLaunch(
       stderr: "piped",
     });
   };
+}
+
+/**
+ * Signals a process from {@linkcode prepareLaunch}, and its children. Never rejects.
+ *
+ * Signalling a group needs an unrestricted `--allow-run`. A worker that has given its sandbox that permission
+ * without having it can still start Deno to send the signal. Any other program can't have children.
+ */
+export async function signalGroup(
+  child: Deno.ChildProcess,
+  signal: "SIGTERM" | "SIGKILL",
+  { sandbox }: JobLimits,
+): Promise<void> {
+  try {
+    if (Deno.build.os === "windows") return child.kill(signal);
+    if (Deno.permissions.querySync({ name: "run" }).state === "granted") return Deno.kill(-child.pid, signal);
+    if (sandbox?.run === undefined) return child.kill(signal);
+    await spawnCommand(await denoCommand(), {
+      args: ["eval", "--no-config", "--no-lock", `Deno.kill(${-child.pid}, "${signal}")`],
+      stdin: "null",
+      stdout: "null",
+      stderr: "null",
+    }).status;
+  } catch {
+    // The group is empty, or no process could be started. In that case, signal at least the program.
+    await Promise.try(() => child.kill(signal)).catch(() => {});
+  }
 }
 
 function withValues(permissions: Permissions, name: "env" | "net", values: readonly string[]): Permissions {

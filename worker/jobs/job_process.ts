@@ -9,7 +9,7 @@ import { linesOf, REST_MS } from "../../runtime/processes/output_lines.ts";
 import type { ProxyMessage, ProxyServer } from "../executor/connection_proxy.ts";
 import { encodeIpcMessage, IpcKind } from "../executor/processes/ipc_framing.ts";
 import { encodeProxyMessage, proxyRequestFrom } from "../executor/processes/ipc_messages.ts";
-import { type JobLimits, prepareLaunch } from "./job_launch.ts";
+import { type JobLimits, prepareLaunch, signalGroup } from "./job_launch.ts";
 import { Channel, type Invitation, LOOPBACK, type ProgramStart } from "./program/channel.ts";
 
 /** Milliseconds between SIGTERM and SIGKILL. */
@@ -38,6 +38,8 @@ export class JobProcess {
   readonly #child: Deno.ChildProcess;
   /** The listener, and the connections that it has accepted. */
   readonly #sockets = new Set<Disposable>();
+  /** The signals that were sent, or are on their way. */
+  readonly #signals: Promise<void>[] = [];
   #cancelKill: (() => void) | undefined;
   #hasExited = false;
 
@@ -86,21 +88,8 @@ export class JobProcess {
     if (!this.#hasExited) this.#signal("SIGKILL");
   }
 
-  /** Signals the process's group or, if this worker may not do that, the process. */
   #signal(signal: "SIGTERM" | "SIGKILL"): void {
-    try {
-      if (Deno.build.os !== "windows" && Deno.permissions.querySync({ name: "run" }).state === "granted") {
-        Deno.kill(-this.#child.pid, signal);
-      } else if (signal === "SIGKILL" && this.#sockets.size > 1) {
-        this.#closeSockets(); // the lifeline's thread has the permission, if there can be children
-        this.#cancelKill?.();
-        this.#cancelKill = this.#parts.clock.timer(REST_MS, () => this.kill());
-      } else {
-        this.#child.kill(signal);
-      }
-    } catch {
-      // Nothing is left to signal.
-    }
+    this.#signals.push(signalGroup(this.#child, signal, this.#parts.limits));
   }
 
   /**
@@ -158,7 +147,7 @@ export class JobProcess {
     await output;
     cancel();
     this.#closeSockets();
-    await Promise.all(work);
+    await Promise.all([...work, ...this.#signals]);
     if (signal !== null) this.#parts.onLine({ text: `The program was ended by ${signal}`, stream: "stderr" });
     return code;
   }

@@ -6,6 +6,7 @@
 import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { parseModule } from "../../../analysis/functions/parse_function.ts";
 import { isFromWeb, webPins } from "../../../client/functions/modules/http_modules.ts";
 import { absolute } from "../../../client/functions/modules/import_map.ts";
 import { pinsOf, runnable } from "../../../client/functions/modules/module_graph.ts";
@@ -16,6 +17,7 @@ import { dependencyOf, isInPackage } from "../../../runtime/modules/installed_pa
 import { foldersAbove, readBytes, readText, stringFromUtf8 } from "../../../runtime/modules/local_files.ts";
 import { PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { packageId, packageParts, splitBareName } from "../../../runtime/modules/package_versions.ts";
+import { isTypeScript } from "../../../runtime/modules/source_maps.ts";
 import { OWN_PACKAGE, type UploadedProgram } from "../../../runtime/modules/uploaded_program.ts";
 import { spawnCommand } from "../../../runtime/processes/deno_command.ts";
 import { denoCommand } from "../../../worker/executor/processes/launch.ts";
@@ -40,6 +42,8 @@ interface Dependency {
   /** Absent if only types are imported. */
   readonly code?: { readonly specifier?: string; readonly error?: string };
   readonly isDynamic?: boolean;
+  /** The import attribute `type`. */
+  readonly assertionType?: string;
 }
 
 /**
@@ -49,7 +53,7 @@ interface Dependency {
  */
 export async function readProgram(path: string): Promise<UploadedProgram> {
   const given = pathToFileURL(path).href;
-  sourceOf(given);
+  textOf(given);
   const main = pathToFileURL(realpathSync(path)).href;
   const texts: Record<string, string> = {};
   const scopes: Record<string, Record<string, string>> = {};
@@ -57,7 +61,7 @@ export async function readProgram(path: string): Promise<UploadedProgram> {
   const urls = new Set([main]);
   for (const url of urls) { // also visits URLs added during the loop
     const text = texts[url] = sourceOf(url);
-    for (const { specifier, code, isDynamic } of await graph.dependenciesOf(url)) {
+    for (const { specifier, code, isDynamic, assertionType } of await graph.dependenciesOf(url)) {
       if (code === undefined) continue;
       const target = graph.targetOf(specifier, code, url);
       if (target instanceof Error && isDynamic !== true) throw target;
@@ -65,7 +69,9 @@ export async function readProgram(path: string): Promise<UploadedProgram> {
       if (target !== absolute(specifier, url) || !/^(?:file|node|data):/.test(target)) {
         (scopes[url] ??= {})[specifier] = target;
       }
-      if (target.startsWith("file:")) urls.add(target);
+      if (!target.startsWith("file:")) continue;
+      if (assertionType === "text") texts[target] = textOf(target);
+      else urls.add(target);
     }
     for (const [, name = ""] of text.matchAll(NAMED_MODULE)) {
       if (readText(absolute(name, url)) !== undefined && !isOwnEntry(absolute(name, url))) {
@@ -79,13 +85,23 @@ export async function readProgram(path: string): Promise<UploadedProgram> {
   return { main, texts, scopes, locks: lock === undefined ? {} : { [lock]: readText(lock) ?? "" }, ...pins };
 }
 
-function sourceOf(url: string): string {
+function textOf(url: string): string {
   const bytes = readBytes(url);
   if (!(bytes instanceof Uint8Array)) {
     throw wrongArgument(`Cannot upload "${url}": ${bytes.isAbsent ? "there is no such file" : bytes.why}`);
   }
-  const text = stringFromUtf8(bytes);
-  runnable(url, text);
+  return stringFromUtf8(bytes);
+}
+
+/** Returns the text of a module. Throws if a worker can't run it. */
+function sourceOf(url: string): string {
+  const text = textOf(url);
+  const code = runnable(url, text);
+  if (isTypeScript(url) && parseModule(code) === undefined) {
+    throw wrongArgument(
+      `Cannot upload "${url}": it has decorators, or other syntax that workers can't compile`,
+    );
+  }
   return text;
 }
 

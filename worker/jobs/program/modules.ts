@@ -3,8 +3,6 @@
  * stack traces are as on the submitter's machine. Nothing is written to disk.
  */
 
-import { messageOf } from "../../../internal/errors.ts";
-import { requireLoaded } from "../../../runtime/modules/require_loaded.ts";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { VERSION } from "../../../internal/versions.ts";
@@ -79,21 +77,13 @@ export async function prepareMain(program: UploadedProgram, args: readonly strin
   });
 }
 
-/** Runs the main module in a sandbox's thread. If that throws, prints the error, and exits with code 1. */
+/** Runs the main module in a sandbox's thread. Throws the program's own error, or why it can't be loaded. */
 export async function runInThread({ main }: UploadedProgram): Promise<void> {
-  try {
-    await importModule(main);
-  } catch (failure) {
-    // After a top-level `await`, Deno rejects `import()` with a copy of the error that lacks its stack. The
-    // error of `require` has that in its message.
-    try {
-      requireLoaded(fileURLToPath(main), "");
-    } catch (described) {
-      Deno.stderr.writeSync(new TextEncoder().encode(`error: ${messageOf(described)}\n`));
-      Deno.exit(1);
-    }
-    throw await importFailure(failure); // the module could not even be loaded
-  }
+  // After a top-level `await`, Deno may reject `import()` with a copy of the error that lacks its stack and
+  // cause. Importing the failed module again does not run it, and rejects with the original.
+  await importModule(main).catch(() => importModule(main)).catch(async (failure) => {
+    throw await importFailure(failure);
+  });
 }
 
 function mapValues<From, To>(

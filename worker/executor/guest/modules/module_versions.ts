@@ -152,7 +152,9 @@ export function setHooks(): void {
       if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
       const module = known.get(url);
       if (module?.upload !== undefined) {
-        return { ...loadUpload(module.url, module.upload), shortCircuit: true };
+        return context.importAttributes?.["type"] === "text"
+          ? { format: "text", source: module.upload.text, shortCircuit: true }
+          : { ...loadUpload(module.url, module.upload), shortCircuit: true };
       }
       if (module !== undefined) {
         checkContent(module);
