@@ -147,6 +147,11 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
   await using late = user.script("late.ts", `${work} await client.close(); Deno.exit(4);`);
   await using exits = user.script("exits.ts", `${work} Deno.exit(0);`, { reconnect: 0 });
   await using killed = user.script("killed.ts", work + waits, { name: "twin", reconnect: "100ms" });
+  await Promise.all([closes.ended, fails.ended, throws.ended, late.ended, exits.ended]);
+  assertEquals([(await throws.ended).code, (await late.ended).code], [1, 4]);
+  assertMatch(throws.stderr, /Uncaught.*its own/);
+  await killed.line(/waits/, { stream: "stdout" });
+  // This program starts last, because its endless task takes the only thread.
   await using cancelled = user.script(
     "cancelled.ts",
     `${work}
@@ -156,10 +161,7 @@ Deno.test("a job's state tells how its program ended, and a cancelled program le
     await endless.result();`,
     { name: "twin" },
   );
-  await Promise.all([closes.ended, fails.ended, throws.ended, late.ended, exits.ended]);
-  assertEquals([(await throws.ended).code, (await late.ended).code], [1, 4]);
-  assertMatch(throws.stderr, /Uncaught.*its own/);
-  for (const program of [killed, cancelled]) await program.line(/waits/, { stream: "stdout" });
+  await cancelled.line(/waits/, { stream: "stdout" });
 
   const [ambiguous, unknown, ended] = await Promise.all([
     user.dask("job", "cancel", "twin"),
