@@ -289,7 +289,8 @@ Deno.test("update-graph: each task is a key, arguments and references", () => {
   const rows = [
     null,
     ["a", ARGS],
-    ["a", ARGS, [], 1],
+    ["a", ARGS, [], "1"], // the index in a map
+    ["a", ARGS, [], 1, 1],
     [null, ARGS, []],
     [long(10_001), ARGS, []],
     [Uint8Array.of(1), ARGS, []], // a Python bytes key, which must be a string here

@@ -50,6 +50,8 @@ function callsOn(
     "Client.gather": (options) => client.gather(futures, options),
     "Client.mapStream": (options) => client.mapStream((x: number) => x, [1], options),
     "Client.scatter": (options) => client.scatter(1, options),
+    "Client.replay": (options) => client.replay("x", options),
+    "Client.inputsOf": (options) => client.inputsOf("x", options),
     "Client.cancel": (options) => client.cancel(futures, options),
     "Client.retry": (options) => client.retry(futures, options),
     "Client.close": (options) => client.close(options),
