@@ -1,6 +1,7 @@
 /** The inputs that the scheduler keeps for failed tasks: what they allow, and what they must not change. */
 
-import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertNotEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { fetchExplanation } from "../../cli/commands/explain.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { type Client, delayed, DistributedError, type Future } from "../../mod.ts";
@@ -90,6 +91,59 @@ Deno.test("The scheduler keeps the inputs of failed tasks", async (t) => {
     const [before] = await client.inputsOf(first);
     using again = client.compute(random);
     assertNotEquals(await again.result(), before);
+  });
+  await t.step("also if another failed task keeps them", async () => {
+    const input = loaded("shared");
+    const copy = client.submit((bytes) => bytes.slice(), input);
+    using direct = client.submit(reject, input, 1);
+    using indirect = await failOn(client, copy);
+    using _keeper = await failOn(client, input);
+    await direct.exception();
+    await indirect.retry();
+    await indirect.exception();
+    assertEquals(runs("shared"), 2);
+
+    const common = loaded("common");
+    using retried = client.submit(reject, common, 1);
+    using _other = await failOn(client, common);
+    await retried.exception();
+    await retried.retry();
+    await retried.exception();
+    assertEquals(runs("common"), 2);
+  });
+  await t.step("also if they are pure, but made from a result that is not", async () => {
+    const random = delayed(() => crypto.getRandomValues(new Uint8Array(8)))();
+    const copy = delayed((bytes: Uint8Array) => bytes.slice(), { pure: true })(random);
+    using failed = client.compute(delayed(reject)(copy), { fuse: false });
+    await failed.exception();
+    using pair = client.compute(delayed((...both: Uint8Array[]) => both)(random, copy), { fuse: false });
+    const [original, copied] = await pair.result();
+    assertEquals(copied, original);
+  });
+  await t.step("and they don't keep their own inputs from changing", async () => {
+    const random = client.submit(() => crypto.getRandomValues(new Uint8Array(60_000)));
+    const [left, right] = [0, 1].map((start) => client.submit((bytes) => bytes.slice(start), random));
+    random.release();
+    using _keeper = await failOn(client, left as Future<Uint8Array>);
+    using retried = await failOn(client, right as Future<Uint8Array>);
+    await retried.retry();
+    await assertRejects(() => retried.result(), RangeError, "bad 59999");
+  });
+  await t.step("and a later result never stands for the one that a task had", async () => {
+    const random = delayed(() => crypto.getRandomValues(new Uint8Array(8)))();
+    const copy = delayed((bytes: Uint8Array) => bytes.slice(), { pure: true })(random);
+    using direct = client.compute(delayed(reject)(random), { fuse: false });
+    using indirect = client.compute(delayed(reject)(copy), { fuse: false });
+    await Promise.all([direct.exception(), indirect.exception()]);
+    using again = client.compute(copy, { fuse: false });
+    await again.result();
+    await assertGone(client.inputsOf(indirect));
+    using newer = client.compute(random);
+    await newer.result();
+    await assertGone(client.inputsOf(direct));
+    const commOptions = await loadCommOptions(cluster.security, "client");
+    const target = { address: client.schedulerAddress, commOptions, timeoutMs: 60_000 };
+    assertStringIncludes(await fetchExplanation(target, direct.key), "no longer in memory");
   });
   await t.step("and a forced cancellation frees them", async () => {
     const input = loaded("cancelled");

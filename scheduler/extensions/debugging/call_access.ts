@@ -60,6 +60,21 @@ export function hasValue(ts: TaskState): boolean {
 }
 
 /**
+ * Returns a task that is not pure, and has run after `ts`, so that `input` may no longer be the value that
+ * `ts` had; undefined if there is none.
+ */
+export function changedSince(ts: TaskState, input: TaskState): TaskState | undefined {
+  if (ts.runId < 0) return undefined;
+  const origins = new Set([input]);
+  for (const one of origins) { // also visits tasks added during the loop
+    if (one.runId < ts.runId) continue;
+    if (!one.isPure) return one;
+    for (const origin of one.dependencies) origins.add(origin);
+  }
+  return undefined;
+}
+
+/**
  * Returns the existing results from which only pure tasks lead to the inputs of a task; or a refusal, if
  * another task would have to run again.
  */
@@ -69,6 +84,8 @@ export function sourcesOf(ts: TaskState): Set<TaskState> | CallRefusal {
   for (const one of missing) { // also visits tasks added during the loop
     if (one.lost !== null) return inputGone(ts, one.lost.key, "a scattered value can't be recomputed");
     for (const input of one.dependencies) {
+      const changed = changedSince(ts, input);
+      if (changed !== undefined) return inputGone(ts, changed.key, "its task is not pure, and has run again");
       if (hasValue(input)) sources.add(input);
       else if (input.state === State.ERRED) return inputGone(ts, input.key, "its task has failed");
       else if (input.isPure) missing.add(input);

@@ -66,10 +66,10 @@ export class Debugging implements Extension {
   }
 
   tasksRetried(m: SchedulerMachine, tasks: Iterable<TaskState>): void {
-    for (const ts of tasks) this.#failedInputs.drop(m, ts);
+    this.#failedInputs.makeWayForRetry(m, tasks);
   }
 
-  taskResubmitted(m: SchedulerMachine, ts: TaskState): void {
+  resultOutdated(m: SchedulerMachine, ts: TaskState): void {
     this.#failedInputs.makeWayFor(m, ts);
   }
 

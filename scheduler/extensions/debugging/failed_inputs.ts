@@ -53,9 +53,27 @@ export class FailedInputs {
     this.#holds.removeAll(m, ts);
   }
 
-  /** Frees a kept result that is submitted again, so that its function is called again. */
+  /**
+   * Gives up the inputs of tasks that are retried, and what their runs would reuse of other tasks' inputs.
+   */
+  makeWayForRetry(m: SchedulerMachine, tasks: Iterable<TaskState>): void {
+    const toRun = new Set(tasks);
+    for (const ts of toRun) this.drop(m, ts);
+    if (this.#byProgram.size === 0) return;
+    for (const ts of toRun) { // also visits tasks added during the loop
+      for (const input of ts.dependencies) {
+        this.makeWayFor(m, input);
+        if (!input.needed) toRun.add(input);
+      }
+    }
+  }
+
+  /**
+   * Frees a result that is only kept, so that its function is called again. A pure one is no exception,
+   * because its own inputs may change.
+   */
   makeWayFor(m: SchedulerMachine, ts: TaskState): void {
-    if (ts.isPure || ts.isData || ts.state !== State.MEMORY || !isExpendable(ts)) return;
+    if (ts.isData || ts.state !== State.MEMORY || !isExpendable(ts)) return;
     for (const holder of this.#holds.holdersOf(ts)) {
       if (holder instanceof TaskState) this.#holds.remove(m, holder, ts);
     }

@@ -16,7 +16,7 @@ import { isNamed } from "../../state/placement/constraints.ts";
 import { culpritOf } from "../../state/dispatch/task_messages.ts";
 import { resolveKey } from "../dashboard/task_page.ts";
 import { locatedError } from "../functions/source_positions.ts";
-import { inputPositions, whyNoCall } from "./call_access.ts";
+import { changedSince, inputPositions, whyNoCall } from "./call_access.ts";
 
 /** Maximum bytes that a preview decodes of a task's own arguments, and again of its inputs. */
 const BYTES_MAX = 4 * 2 ** 20;
@@ -71,7 +71,7 @@ function planPreview(m: SchedulerMachine, ts: TaskState): PreviewPlan | string {
   const inputs = keys.map((key, index) => {
     const input = m.tasks.get(key);
     const name = `result of "${keyText(key)}"`;
-    if (input?.state !== State.MEMORY || !ts.dependencies.has(input)) {
+    if (input?.state !== State.MEMORY || !ts.dependencies.has(input) || changedSince(ts, input)) {
       return { key, isFetched: false, text: `${name}, no longer in memory` };
     }
     const isFetched = index < FETCHED_MAX && input.size <= room && !input.isActor;

@@ -171,7 +171,7 @@ function resubmitted(m: SchedulerMachine, ts: TaskState, row: TaskRow): TaskStat
     ts.mapIndex = -1; // it would mislead one of the callers
     m.journal?.inputsChanged(ts);
   }
-  m.extensions.taskResubmitted(m, ts);
+  m.extensions.resultOutdated(m, ts);
   return ts;
 }
 

@@ -112,8 +112,8 @@ export interface Extension {
   taskFailed?(m: SchedulerMachine, ts: TaskState): void;
   /** A client retries these failed tasks. What this hook recommends happens before they start. */
   tasksRetried?(m: SchedulerMachine, tasks: Iterable<TaskState>): void;
-  /** A client submits a watched task again, and is about to want it. */
-  taskResubmitted?(m: SchedulerMachine, ts: TaskState): void;
+  /** A watched task is submitted again, or a task that it depends on has returned a different result. */
+  resultOutdated?(m: SchedulerMachine, ts: TaskState): void;
   /** A task that was passed to {@linkcode Extensions.watch} changed its state. */
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
@@ -355,9 +355,9 @@ export class Extensions {
     for (const extension of this.#all) extension.tasksRetried?.(m, tasks);
   }
 
-  taskResubmitted(m: SchedulerMachine, ts: TaskState): void {
+  resultOutdated(m: SchedulerMachine, ts: TaskState): void {
     if (!this.#watched.has(ts)) return;
-    for (const extension of this.#all) extension.taskResubmitted?.(m, ts);
+    for (const extension of this.#all) extension.resultOutdated?.(m, ts);
   }
 
   taskChanged(m: SchedulerMachine, ts: TaskState): void { // hot: per transition

@@ -17,7 +17,7 @@ import type { ClientState } from "../../model/client_state.ts";
 import { ResultChanged } from "../../model/errors.ts";
 import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { Exposure, State, type TaskState } from "../../model/task_state.ts";
+import { Exposure, State, type TaskState, withDependents } from "../../model/task_state.ts";
 import { discardResult, noteSeen } from "../../transitions/lost_results.ts";
 import { runTransitions, transition } from "../../transitions/transitions.ts";
 
@@ -48,6 +48,8 @@ export class ChangedResults implements ChangedResultHooks {
   }
 
   #review(run: ChangedRun): void {
+    // A result that is only kept for debugging must not count as a trace.
+    for (const ts of withDependents([run.ts])) this.#m.extensions.resultOutdated(this.#m, ts);
     const results = unusedResults(run.ts);
     if (results === undefined) return fail(this.#m, run.ts);
     for (const { key, whoWants } of results) {
