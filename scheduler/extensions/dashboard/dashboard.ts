@@ -105,7 +105,7 @@ export class Dashboard implements Extension {
       seconds,
       finished: this.#finished,
       failed: this.#failed,
-      left: this.#timeLeft.update(m, seconds),
+      left: this.#timeLeft.update(m),
       totals: totalsOf(m),
       runs: this.#blocks.take(m.workers.values(), m.now),
     };

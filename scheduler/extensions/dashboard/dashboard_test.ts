@@ -170,6 +170,7 @@ Deno.test("Dashboard estimates the time left from each function's duration and t
   left();
   fixture.now += 1000; // idle time is not part of the pace
   assertEquals(left(), { tasks: 0, seconds: null, isLowerBound: false });
+  fixture.now += 3; // nor is that since the last snapshot
   submit(fixture, ["short-1"], ["short-2"], ["long-1"], ["long-2"], ["long-3"]);
   assertEquals(left().seconds, null);
   // The worker works half of the time, as under a rate limit.
@@ -210,8 +211,8 @@ Deno.test("Dashboard gives no time left while some tasks can't run", () => {
   };
   for (const [cause, stop] of Object.entries(stoppers)) {
     const fixture = new ExtensionFixture();
-    picture(fixture);
     submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+    picture(fixture);
     fixture.now += 5;
     end(fixture, "load-1", 5);
     assertEquals(picture(fixture).moment.left.seconds, 10, cause);

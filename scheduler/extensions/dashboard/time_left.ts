@@ -20,18 +20,16 @@ export class TimeLeftEstimate {
   #endedSeconds = 0;
   /** Seconds of work done at the last estimate, including that of tasks that were still running. */
   #workDone = 0;
-  /** Seconds of work done per second, since the cluster was last idle or stuck. */
-  #rate = new Throughput();
-  /** Seconds since the cluster was last idle or stuck. */
-  #busySeconds = 0;
+  /** When the cluster was first seen at work after being idle or stuck, and its work per second since. */
+  #busy: { readonly since: number; readonly rate: Throughput } | undefined = undefined;
 
   /** Notes that a run has ended after `seconds`. */
   addRun(seconds: number): void { // hot: per task
     this.#endedSeconds += seconds;
   }
 
-  /** Returns the estimate. It must be called regularly; `elapsed` is the seconds since the last call. */
-  update(m: SchedulerMachine, elapsed: number): TimeLeft {
+  /** Returns the estimate. It must be called regularly. */
+  update(m: SchedulerMachine): TimeLeft {
     let [tasks, work, isLowerBound] = [0, 0, false];
     for (const job of m.features.jobs.running()) {
       tasks += job.pending;
@@ -56,11 +54,10 @@ export class TimeLeftEstimate {
     this.#endedSeconds += Math.max(this.#workDone - done, 0);
     this.#workDone = Math.max(this.#workDone, done);
     const isBusy = tasks > 0 && !isStuck(m);
-    if (!isBusy) this.#rate = new Throughput();
-    this.#rate.add(m.now, this.#workDone);
-    this.#busySeconds = isBusy ? this.#busySeconds + elapsed : 0;
-    const isKnown = work > 1e-9 && this.#busySeconds >= WARM_UP_SECONDS;
-    const seconds = isKnown ? this.#rate.secondsFor(work) : undefined;
+    const busy = this.#busy = isBusy ? this.#busy ?? { since: m.now, rate: new Throughput() } : undefined;
+    busy?.rate.add(m.now, this.#workDone);
+    const isKnown = busy !== undefined && work > 1e-9 && m.now - busy.since >= WARM_UP_SECONDS;
+    const seconds = isKnown ? busy.rate.secondsFor(work) : undefined;
     // A task that is overdue by more than the estimate may hang, and then decides when the jobs end.
     const left = seconds === undefined || overdue > Math.ceil(seconds) ? null : Math.ceil(seconds);
     return { tasks, seconds: left, isLowerBound };
