@@ -3,6 +3,8 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { fetchExplanation } from "../../cli/commands/explain.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
+import { DashboardProxy } from "../../comm/http/dashboard_proxy.ts";
+import type { TaskPage, TopicPage } from "../../protocol/messages/monitoring/dashboard_data.ts";
 import { Client, DistributedError, Scheduler, Worker } from "../../mod.ts";
 import { committed } from "../support/clusters/journaled_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -89,6 +91,41 @@ Deno.test("Only a task's submitter replays it, and only its owner or an administ
     const huge = alice.submit(parse, { card: "" }, new Uint8Array(5 * 2 ** 20));
     await huge.exception();
     assertStringIncludes(await explain(huge.key, "admins"), "the arguments are too large");
+  });
+
+  await t.step("the dashboard gives observers no error, output or input", async () => {
+    const loud = alice.with({ key: "loud" }).submit((card: string) => {
+      // deno-lint-ignore no-console
+      console.log(`${card}-printed`);
+      throw new Error(`${card}-thrown`);
+    }, "secret");
+    await loud.exception();
+    const leaksTo = async (unit: string, name?: string) => {
+      const commOptions = await loadCommOptions(await pki.security(unit, name), "client");
+      await using proxy = await DashboardProxy.start(address, { commOptions });
+      const get = async (path: string) =>
+        await (await fetch(new URL(`dashboard/${path}`, proxy.link))).text();
+      const job = (JSON.parse(await get("task.json?key=loud")) as TaskPage).jobs[0]?.id;
+      const { topics } = JSON.parse(await get("topics.json")) as TopicPage;
+      const paths = [
+        ...["latest", "updates", "graph", "jobs", "tasks", "links", "refusals"].map((one) => `${one}.json`),
+        ...["job", "output"].map((one) => `${one}.json?job=${job}`),
+        ...["task", "error", "input"].map((one) => `${one}.json?key=loud`),
+        ...topics.map((topic) => `topics.json?${new URLSearchParams({ topic })}`),
+      ];
+      const leaks: string[] = [];
+      for (const path of paths) {
+        const found = new Set((await get(path)).match(/secret(-\w+)?/g));
+        if (found.size > 0) leaks.push(`${path.split(".")[0]}: ${[...found].join(" ")}`);
+      }
+      return leaks;
+    };
+    const shared = ["tasks", "job"].map((one) => `${one}: secret-thrown`)
+      .concat("output: secret-printed", "error: secret-thrown");
+    assertEquals(await leaksTo("users", "alice"), [...shared, "input: secret-thrown secret"]);
+    assertEquals(await leaksTo("users", "bob"), [...shared, "input: secret-thrown"]);
+    assertEquals(await leaksTo("watchers"), []);
+    loud.release();
   });
 
   await t.step("replay after a restart", async () => {
