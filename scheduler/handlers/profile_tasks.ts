@@ -74,7 +74,7 @@ export async function profileTasks(
   const notes = Array.from(noted, ([note, same]) => `${note} (${listed(same.map(({ name }) => name))})`);
   const { calls } = mergeSampled(answers);
   if (!calls.some(({ url }) => url !== "")) {
-    const idle = `No task computed in these ${seconds} s: ${
+    const idle = `No task computed during ${seconds} s of sampling: ${
       key === null ? "tasks were awaiting, or none ran" : "it was awaiting"
     }`;
     throw new RequestError("RuntimeError", notes.length > 0 ? notes.join("\n") : idle);

@@ -3,7 +3,8 @@
  *
  * The thread's CPU clock gives the computing of all awaited tasks together. That is enough while they have
  * one function, because metrics are sums by function. While different functions overlap, promise hooks time
- * each continuation. They are not used otherwise, since they make an `await` six times as slow.
+ * each continuation. They are not used otherwise, since they make an `await` six times as slow. Once they
+ * have been on, Deno leaves it twice as slow in that thread, which is about 0.1 µs more.
  */
 
 import process from "node:process";
