@@ -189,8 +189,8 @@ Deno.test("Dashboard gives no time left while a task is overdue by more than tha
     fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "load-2": seconds } });
     return picture(fixture).moment.left.seconds;
   };
-  picture(fixture);
   submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+  picture(fixture);
   fixture.now += 5;
   end(fixture, "load-1", 5);
   fixture.now += 6;
