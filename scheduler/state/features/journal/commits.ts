@@ -8,7 +8,7 @@
  * 2. A worker keeps a result for as long as the journal lists it.
  * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
  *    holds under a listed key is the listed result.
- * 4. No client hears of a value that a restart could lose or change unnoticed, before its commit. While
+ * 4. No client learns of a value that a restart could lose or change unnoticed, before its commit. While
  *    commits fail, such a value is marked as `uncommitted` instead, and the client notices the restart.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
  */
