@@ -123,8 +123,9 @@ function slowestTable({ slowest }) {
 }
 
 /** @param {JobPage["failures"][number]} failure */
-function failureEntry({ key, text, function: name, worker, time, error }) {
-  const where = `${name}${worker && ` on ${workerLabel(worker)}`}, at ${dateTime(time)}`;
+function failureEntry({ key, text, index, function: name, worker, time, error }) {
+  const call = index === undefined ? name : `${name} (index ${index} of its map)`;
+  const where = `${call}${worker && ` on ${workerLabel(worker)}`}, at ${dateTime(time)}`;
   return createElement(
     "div",
     { class: "failure" },
