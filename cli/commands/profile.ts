@@ -14,6 +14,7 @@ import {
   type SampledTasks,
   SAMPLING_GRACE_SECONDS,
   SAMPLING_SECONDS_MAX,
+  SAMPLING_START_SECONDS,
 } from "../../protocol/messages/monitoring/sampled_calls.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
@@ -76,7 +77,8 @@ async function requestSamples(command: ParsedCommand, seconds: number): Promise<
     key = task?.state ? operand as Key : await resolveKeyPrefix(comm, operand, connecting.signal);
   }
   const request = { seconds, key, workers: flags.text["worker"]?.split(",") ?? null };
-  using sampling = searchOf({ ...command, timeoutMs: timeoutMs + 1000 * (seconds + SAMPLING_GRACE_SECONDS) });
+  const longest = SAMPLING_START_SECONDS + seconds + SAMPLING_GRACE_SECONDS;
+  using sampling = searchOf({ ...command, timeoutMs: timeoutMs + 1000 * longest });
   return await call(comm, SCHEDULER_OPERATIONS.profile_tasks, request, sampling.signal).catch((cause) => {
     throw cause instanceof RpcError ? new Error(printableLines(cause.remote.message), { cause }) : cause;
   });

@@ -15,6 +15,8 @@ import { keyFromWire } from "../types/keys.ts";
 
 /** Maximum number of seconds that one request samples. */
 export const SAMPLING_SECONDS_MAX = 300;
+/** Seconds before those, in which a thread may start its profiler without getting less time. */
+export const SAMPLING_START_SECONDS = 5;
 /** Maximum number of seconds after those, in which a thread must deliver its samples. */
 export const SAMPLING_GRACE_SECONDS = 10;
 /** Microseconds between two samples. */

@@ -4,6 +4,7 @@ import type { Clock } from "../../../internal/async/clock.ts";
 import {
   type SampledTasks,
   SAMPLING_GRACE_SECONDS,
+  SAMPLING_START_SECONDS,
 } from "../../../protocol/messages/monitoring/sampled_calls.ts";
 import type { SamplerReport } from "../channel/messages.ts";
 import { SamplerCommand } from "../channel/slots.ts";
@@ -38,18 +39,28 @@ export async function sampleRunner(
 ): Promise<SampledTasks> {
   const { promise, resolve } = Promise.withResolvers<SampledTasks>();
   const giveUp = (why: string) => resolve({ calls: [], notes: [`Could not sample ${describe()}: ${why}`] });
-  let hasStarted = false;
-  handle.onSamplerReport = (report) => {
-    if (report.op === "sampling") hasStarted = true;
-    else if (hasStarted || report.sampled.notes.length > 0) resolve(report.sampled);
-    // Calls before the start are those of an earlier request, which has given up on them.
-    else if (report.sampled.calls.length === 0) giveUp(`until it ended, it was in ${UNINTERRUPTED}`);
-  };
-  let cancelTimer = clock.timer(seconds * 1000, () => {
+  let [hasStarted, isTimed] = [false, false];
+  let cancelTimer = clock.timer(SAMPLING_START_SECONDS * 1000, startTiming);
+  // The seconds count from the start of the profiler, which can take longer than they do on a busy machine.
+  function startTiming(): void {
+    if (isTimed) return;
+    isTimed = true;
+    cancelTimer();
+    cancelTimer = clock.timer(seconds * 1000, stop);
+  }
+  function stop(): void {
     if (!hasStarted) return giveUp(`all the time, it was in ${UNINTERRUPTED}`);
     handle.commandSampler(SamplerCommand.stop);
     cancelTimer = clock.timer(SAMPLING_GRACE_SECONDS * 1000, () => giveUp(`it has entered ${UNINTERRUPTED}`));
-  });
+  }
+  handle.onSamplerReport = (report) => {
+    if (report.op === "sampling") {
+      hasStarted = true;
+      startTiming();
+    } else if (hasStarted || report.sampled.notes.length > 0) resolve(report.sampled);
+    // Calls before the start are those of an earlier request, which has given up on them.
+    else if (report.sampled.calls.length === 0) giveUp(`until it ended, it was in ${UNINTERRUPTED}`);
+  };
   const onAbort = () => giveUp("the request was cancelled");
   signal.addEventListener("abort", onAbort);
   handle.commandSampler(SamplerCommand.start + slot);
