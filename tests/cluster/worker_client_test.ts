@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { outsideOfTasks } from "../support/worker/outside_of_tasks.ts";
 import {
   Client,
   Config,
@@ -130,7 +131,7 @@ Deno.test("workerClient is closed when its task ends, and is not available outsi
     return future.key;
   }).result();
   while (Object.values(await client.hasWhat()).flat().includes(key));
-  const error = await assertRejects(() => workerClient(), DistributedError, "Client.connect");
+  const error = await assertRejects(() => outsideOfTasks(workerClient), DistributedError, "Client.connect");
   assertEquals(error.code, "NO_TASK");
 });
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { outsideOfTasks } from "../../../tests/support/worker/outside_of_tasks.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
@@ -133,7 +134,7 @@ Deno.test("currentTask tells a task its key, attempt and worker, also after an a
   assertEquals(await harness.run(ask, [], { key: "k", attempt: 3 }), ["k", 3, "tls://h:1", "k", false]);
   let message = "";
   try {
-    currentTask();
+    outsideOfTasks(currentTask);
   } catch (error) {
     message = (error as Error).message;
   }
