@@ -32,6 +32,11 @@ Deno.test("Simulation with a journal crashes the scheduler in each run, and repe
   }
 });
 
+Deno.test("A restart stops recomputing a lost result if it has cancelled the dependent that needed it", async () => {
+  const report = await runSimulation({ seed: 7024, steps: 60, profile: { journal: 1 } });
+  assert(report.crashes > 0);
+});
+
 Deno.test("Scheduler closes while a new client waits for the commit of its session", async () => {
   using cluster = await ScriptedRestarts.start();
   const { scheduler, waits, world } = cluster;

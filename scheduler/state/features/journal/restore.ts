@@ -79,6 +79,10 @@ function startNeededTasks(m: JournaledMachine): void {
   removeClient(m, RESTORING);
   for (const ts of m.tasks.values()) {
     if (ts.state === State.RELEASED && ts.isData) m.recommendations.add(ts, State.FORGOTTEN);
+    // A lost result was being recomputed for a dependent that has not survived.
+    else if (ts.state !== State.RELEASED && ts.isDeferred && !ts.needed) {
+      m.recommendations.add(ts, State.RELEASED);
+    }
   }
   runTransitions(m);
 }
