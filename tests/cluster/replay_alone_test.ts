@@ -22,7 +22,8 @@ async function assertRefused(call: Promise<unknown>, code: string, text: string)
   assertEquals((await assertRejects(() => call, DistributedError, text)).code, code);
 }
 
-Deno.test("replay and inputsOf repeat the call that failed", async (t) => {
+// The import hooks for an edited module stay registered, and would count as a leak.
+Deno.test("replay and inputsOf repeat the call that failed", { sanitizeOps: false }, async (t) => {
   using _log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
