@@ -15,8 +15,8 @@ import type { ExitReport } from "./thread.ts";
 
 /** Milliseconds after a client's close during which an error exit counts for its job. */
 const AFTER_CLOSE_MS = 5000;
-/** Maximum milliseconds by which the report delays the exit. */
-const WAIT_MS = 3000;
+/** Maximum milliseconds by which the report delays the exit. A thread starts slowly on a busy machine. */
+const WAIT_MS = 15_000;
 
 /** A client that has closed. */
 export interface ClosedClient {

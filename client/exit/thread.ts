@@ -11,9 +11,6 @@ import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import type { Security } from "../../security/security.ts";
 
-/** Milliseconds for the connection. A scheduler that has gone must not hold up the exit for long. */
-const CONNECT_MS = 1000;
-
 /** What the thread reports, and to whom. */
 export interface ExitReport {
   readonly scheduler: Address;
@@ -31,7 +28,8 @@ async function report({ scheduler, client, code, security, pipes, done }: ExitRe
   try {
     adoptPipes(pipes);
     const commOptions = await loadCommOptions(security, "client", new Config());
-    await using comm = await connect(scheduler, { ...commOptions, expect: "scheduler", timeout: CONNECT_MS });
+    // One attempt, so that a scheduler that has gone does not hold up the exit.
+    await using comm = await connect(scheduler, { ...commOptions, expect: "scheduler", tries: 1 });
     await call(comm, SCHEDULER_OPERATIONS.report_exit, { job: client, code });
   } catch {
     // The program's own error is the one that its user needs to see.

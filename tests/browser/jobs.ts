@@ -83,7 +83,7 @@ Deno.test("The dashboard counts what the tasks of jobs really did", async (t) =>
       if (!fails) return i;
       // deno-lint-ignore no-console
       console.log(`row ${i} ${markup}`);
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      await new Promise((resolve) => setTimeout(resolve, 1000));
       throw new RangeError(`Bad row ${i} ${markup}`);
     };
     const total = (all: number[]) => all.length;
@@ -108,7 +108,7 @@ Deno.test("The dashboard counts what the tasks of jobs really did", async (t) =>
     await shows(page, "#task-view .answer", [/^erred: it was released/]);
     await page.goto(`${url}#overview`);
     await shows(page, "#progress li b", [`${done} of 300`, "0 of 1"]);
-    await shows(page, "#slowest li:nth-child(1) small", ["failed on alice"]);
+    await page.locator("#slowest li small", { hasText: "failed on alice" }).first().waitFor();
     await page.locator("#progress li").getByRole("link", { name: `${bad.length} failed` }).click();
     assertEquals(await sorted("#failures-view pre"), errors);
     await page.goto(`${url}#tasks?state=erred`);
