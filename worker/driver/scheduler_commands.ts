@@ -147,6 +147,9 @@ export class SchedulerCommands {
           flush();
           this.#effects.onClose(command.reason);
           break;
+        case "trust-changed":
+        case "revoked-changed":
+          break;
         case "close-stream":
           break; // handled by the stream's reader
         default:

@@ -51,6 +51,7 @@ import type { ProgramId } from "../types/programs.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";
 import { REJOIN_COMMANDS } from "./rejoin.ts";
+import { TRUST_COMMANDS } from "../requests/joining.ts";
 
 /** A dependency of a task: its key, its size, and the workers that hold it. */
 export type Input = readonly [key: Key, nbytes: number, holders: readonly Address[]];
@@ -432,6 +433,7 @@ export const WORKER_COMMANDS = named({
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
   ...REJOIN_COMMANDS,
+  ...TRUST_COMMANDS,
   ...unimplemented(["shuffle-fail"]),
 });
 

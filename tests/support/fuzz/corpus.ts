@@ -398,6 +398,8 @@ function ownMessages(): unknown[] {
     { op: "check_job", cwd: NO_PROGRAM.cwd, variables: ["DAY"] },
     [{ op: "job-programs", programs: [["0123abcd", null], ["4567abcd", 1]] }],
     [{ op: "end-job-program", job: "0123abcd" }],
+    [{ op: "trust-changed", trust: { cas: [], revoked: [], crls: [], authorization: null } }],
+    [{ op: "revoked-changed", revoked: [] }],
     { op: "list_files", paths: ["no-such-file"], directory: "/", detail: "files", process: "p", workers: [] },
     { op: "register_nanny", address: "tcp://127.0.0.1:9", extra: {} },
     { op: "unregister", address: "tcp://127.0.0.1:9", ...stimulus },

@@ -152,6 +152,8 @@ export class Targets {
       case "program-left":
       case "end-job-program":
       case "tell-console":
+      case "trust-changed":
+      case "revoked-changed":
       case "still-held":
       case "still-assigned":
       case "rejoined":

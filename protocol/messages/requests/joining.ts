@@ -1,0 +1,198 @@
+/**
+ * Not in Dask: the messages with which a worker joins by token, renews its certificates and learns whom to
+ * trust, and with which an administrator revokes it (`docs/wire.md`).
+ */
+
+import {
+  checkName,
+  isName,
+  isNameList,
+  isRecord,
+  isString,
+  listOf,
+  type RawMessage,
+  refuse,
+} from "../types/field_validators.ts";
+import {
+  type Access,
+  ADMINISTER,
+  expecting,
+  named,
+  THE_SCHEDULER,
+  WORKERS,
+} from "../types/operation_table.ts";
+
+/** Maximum size of a certificate request. Real ones have a few hundred bytes. */
+const REQUEST_MAX = 8192;
+
+/** Only the holder of a token. No other operation admits it. */
+const TOKENS: Access = { roles: ["join"] };
+
+/** Whom the scheduler trusts, for a worker that joined by token and so has no files of its own. */
+export interface ClusterTrust {
+  /** The trusted CAs, PEM. */
+  readonly cas: readonly string[];
+  /** Entries of `tlsRevoked`, and the ids that `dask revoke` has added. */
+  readonly revoked: readonly string[];
+  /** The CAs' revocation lists, DER. */
+  readonly crls: readonly Uint8Array[];
+  /** The scheduler's `authorization`, which the worker must validate; null if it has none. */
+  readonly authorization: Readonly<Record<string, unknown>> | null;
+}
+
+/** The certificates of a joined worker. Both are for the key of its request. */
+export interface JoinedCertificates {
+  /** The worker's certificate followed by its issuer's, PEM. */
+  readonly worker: string;
+  /** The same for its tasks' clients; null unless the token allows them to submit. */
+  readonly client: string | null;
+}
+
+/** Worker → scheduler: asks for certificates, with a token or to renew the ones that it has. */
+export interface CertificateRequest<Op extends "join_cluster" | "renew_certificate"> {
+  /** Operation name. */
+  readonly op: Op;
+  /** The worker's public key, and the proof that it has the private key. */
+  readonly request: Uint8Array;
+}
+
+/** The reply to a {@linkcode CertificateRequest}. */
+export interface Joined {
+  /** The worker's new certificates. */
+  readonly certificates: JoinedCertificates;
+  /** What it must apply before it serves anyone. */
+  readonly trust: ClusterTrust;
+}
+
+/** Client → scheduler: revokes a joined worker, or a token with all its workers. */
+export interface Revoke {
+  /** Operation name. */
+  readonly op: "revoke";
+  /** What `name` stands for. */
+  readonly kind: "worker" | "token";
+  /** A worker's name, address or id; or a token's id. */
+  readonly name: string;
+}
+
+/** The reply to {@linkcode Revoke}. The revocation is in effect, even if it could not be saved. */
+export interface Revoked {
+  /** The id that is now revoked. */
+  readonly id: string;
+  /** Names of the registered workers that it has ended. */
+  readonly workers: readonly string[];
+  /** The journal or configuration file that has the revocation; null if none has. */
+  readonly saved_in: string | null;
+  /** Why the revocation would not survive a restart; null if it would. */
+  readonly unsaved: string | null;
+}
+
+/**
+ * Scheduler → joined worker: replaces the {@linkcode ClusterTrust} that the worker has. Sent at registration,
+ * and after each change.
+ */
+export interface TrustChanged {
+  /** Operation name. */
+  readonly op: "trust-changed";
+  /** The complete new state. */
+  readonly trust: ClusterTrust;
+}
+
+/**
+ * Scheduler → Deno worker that has certificate files of its own: replaces the revoked ids that the scheduler
+ * sent before. Sent at registration if there are any, and after each change.
+ */
+export interface RevokedChanged {
+  /** Operation name. */
+  readonly op: "revoked-changed";
+  /** All revoked ids of joined workers, tokens and issuers. */
+  readonly revoked: readonly string[];
+}
+
+const isStrings = listOf(isString);
+const isByteArrays = listOf((value): value is Uint8Array => value instanceof Uint8Array);
+
+function isClusterTrust(value: unknown): value is ClusterTrust {
+  if (!isRecord(value)) return false;
+  const { cas, revoked, crls, authorization } = value;
+  return isStrings(cas) && isStrings(revoked) && isByteArrays(crls) &&
+    (authorization === null || isRecord(authorization));
+}
+
+function isStringOrNull(value: unknown): value is string | null {
+  return value === null || isString(value);
+}
+
+function isJoinedCertificates(value: unknown): value is JoinedCertificates {
+  return isRecord(value) && isString(value["worker"]) && isStringOrNull(value["client"]);
+}
+
+function isJoined(value: unknown): value is Joined {
+  return isRecord(value) && isJoinedCertificates(value["certificates"]) && isClusterTrust(value["trust"]);
+}
+
+function isRevoked(value: unknown): value is Revoked {
+  return isRecord(value) && isName(value["id"]) && isStrings(value["workers"]) &&
+    isStringOrNull(value["saved_in"]) && isStringOrNull(value["unsaved"]);
+}
+
+function certificateRequest<const Op extends "join_cluster" | "renew_certificate">(
+  op: Op,
+): (message: RawMessage) => CertificateRequest<Op> {
+  return (message) => {
+    const { request } = message;
+    if (!(request instanceof Uint8Array) || request.length > REQUEST_MAX) {
+      refuse(message, "request", `at most ${REQUEST_MAX} bytes`);
+    }
+    return { op, request: request.slice() }; // copy: a view would keep the whole message while it waits
+  };
+}
+
+function parseRevoke(message: RawMessage): Revoke {
+  const { kind } = message;
+  if (kind !== "worker" && kind !== "token") refuse(message, "kind", '"worker" or "token"');
+  return { op: "revoke", kind, name: checkName(message, "name") };
+}
+
+/** The rows of the scheduler's table. A request for certificates waits while signing is at its rate limit. */
+export const JOIN_OPERATIONS = named({
+  "join_cluster": {
+    access: TOKENS,
+    answer: "small",
+    request: certificateRequest("join_cluster"),
+    reply: expecting("certificates, and whom to trust", isJoined),
+    mayWait: true,
+  },
+  "renew_certificate": {
+    access: WORKERS,
+    answer: "small",
+    request: certificateRequest("renew_certificate"),
+    reply: expecting("certificates, and whom to trust", isJoined),
+    mayWait: true,
+  },
+  "revoke": {
+    access: ADMINISTER,
+    answer: "small",
+    request: parseRevoke,
+    reply: expecting("the outcome of a revocation", isRevoked),
+  },
+});
+
+/** The rows in the table of a worker's commands. */
+export const TRUST_COMMANDS = {
+  "trust-changed": {
+    access: THE_SCHEDULER,
+    parse(message: RawMessage): TrustChanged {
+      const { trust } = message;
+      if (!isClusterTrust(trust)) refuse(message, "trust", "CAs, revocations and rules");
+      return { op: "trust-changed", trust };
+    },
+  },
+  "revoked-changed": {
+    access: THE_SCHEDULER,
+    parse(message: RawMessage): RevokedChanged {
+      const { revoked } = message;
+      if (!isNameList(revoked)) refuse(message, "revoked", "a list of ids");
+      return { op: "revoked-changed", revoked };
+    },
+  },
+} as const;
