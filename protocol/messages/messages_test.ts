@@ -183,8 +183,6 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   "steal-response": { key: KEY, state: orElse(null, kind(same("ready"), [ABSENT, 1])), stimulus_id: TEXT },
 };
 
-const TRUST = { cas: ["PEM"], revoked: ["token-1"], crls: [], authorization: null };
-
 const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "compute-task": {
     key: KEY,
@@ -223,15 +221,14 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "register-functions": { functions: BODIES },
   "free-functions": { functions: KEYS },
   "trust-changed": {
-    trust: kind(same(TRUST, { ...TRUST, crls: [ARGS], authorization: { rules: [] } }), [
+    trust: kind(same({ revoked: [] }, { revoked: ["1f"], rules: [{}], crls: [ARGS], ca: "PEM" }), [
       ABSENT,
-      { ...TRUST, cas: "PEM" },
-      { ...TRUST, revoked: [1] },
-      { ...TRUST, crls: ["PEM"] },
-      { ...TRUST, authorization: undefined },
+      { revoked: [1] },
+      { revoked: [], ca: ["PEM"] },
+      { revoked: [], crls: ["PEM"] },
+      { revoked: [], rules: null },
     ]),
   },
-  "revoked-changed": { revoked: kind(same(["token-1"], []), [ABSENT, "token-1", [1]]) },
   "tell-console": { wanted: kind(same(true, false), [ABSENT, 1, "true"]) },
   "close-stream": {},
 };

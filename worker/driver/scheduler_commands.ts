@@ -148,7 +148,6 @@ export class SchedulerCommands {
           this.#effects.onClose(command.reason);
           break;
         case "trust-changed":
-        case "revoked-changed":
           break;
         case "close-stream":
           break; // handled by the stream's reader

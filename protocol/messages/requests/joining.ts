@@ -6,10 +6,10 @@
 import {
   checkName,
   isName,
-  isNameList,
   isRecord,
   isString,
   listOf,
+  MessageError,
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
@@ -22,22 +22,25 @@ import {
   WORKERS,
 } from "../types/operation_table.ts";
 
-/** Maximum size of a certificate request. Real ones have a few hundred bytes. */
-const REQUEST_MAX = 8192;
+/** Maximum bytes of a public key or a signature. Real ones have about a hundred. */
+const BYTES_MAX = 2048;
 
 /** Only the holder of a token. No other operation admits it. */
 const TOKENS: Access = { roles: ["join"] };
 
-/** Whom the scheduler trusts, for a worker that joined by token and so has no files of its own. */
+/**
+ * Whom the scheduler trusts: a `SharedPolicy` of `security/`, which validates the contents. A worker that has
+ * certificate files of its own gets only the revoked ids.
+ */
 export interface ClusterTrust {
-  /** The trusted CAs, PEM. */
-  readonly cas: readonly string[];
   /** Entries of `tlsRevoked`, and the ids that `dask revoke` has added. */
   readonly revoked: readonly string[];
+  /** The rules of `authorization`, each with its patterns. Absent: there are none. */
+  readonly rules?: readonly { readonly role: "client" | "scheduler" | "worker" }[];
   /** The CAs' revocation lists, DER. */
-  readonly crls: readonly Uint8Array[];
-  /** The scheduler's `authorization`, which the worker must validate; null if it has none. */
-  readonly authorization: Readonly<Record<string, unknown>> | null;
+  readonly crls?: readonly Uint8Array[];
+  /** The trusted CAs, PEM. */
+  readonly ca?: string;
 }
 
 /** The certificates of a joined worker. Both are for the key of its request. */
@@ -52,8 +55,8 @@ export interface JoinedCertificates {
 export interface CertificateRequest<Op extends "join_cluster" | "renew_certificate"> {
   /** Operation name. */
   readonly op: Op;
-  /** The worker's public key, and the proof that it has the private key. */
-  readonly request: Uint8Array;
+  /** The worker's public key, and the proof that it has the private key. The scheduler chooses all else. */
+  readonly request: { readonly publicKey: Uint8Array; readonly proof: Uint8Array };
 }
 
 /** The reply to a {@linkcode CertificateRequest}. */
@@ -87,8 +90,8 @@ export interface Revoked {
 }
 
 /**
- * Scheduler → joined worker: replaces the {@linkcode ClusterTrust} that the worker has. Sent at registration,
- * and after each change.
+ * Scheduler → Deno worker: replaces the {@linkcode ClusterTrust} that the scheduler sent before. Sent at
+ * registration, and after each change.
  */
 export interface TrustChanged {
   /** Operation name. */
@@ -97,25 +100,17 @@ export interface TrustChanged {
   readonly trust: ClusterTrust;
 }
 
-/**
- * Scheduler → Deno worker that has certificate files of its own: replaces the revoked ids that the scheduler
- * sent before. Sent at registration if there are any, and after each change.
- */
-export interface RevokedChanged {
-  /** Operation name. */
-  readonly op: "revoked-changed";
-  /** All revoked ids of joined workers, tokens and issuers. */
-  readonly revoked: readonly string[];
-}
-
 const isStrings = listOf(isString);
 const isByteArrays = listOf((value): value is Uint8Array => value instanceof Uint8Array);
 
 function isClusterTrust(value: unknown): value is ClusterTrust {
   if (!isRecord(value)) return false;
-  const { cas, revoked, crls, authorization } = value;
-  return isStrings(cas) && isStrings(revoked) && isByteArrays(crls) &&
-    (authorization === null || isRecord(authorization));
+  const { revoked, rules = [], crls = [], ca = "" } = value;
+  return isStrings(revoked) && listOf(isRecord)(rules) && isByteArrays(crls) && isString(ca);
+}
+
+function isShortBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array && value.length <= BYTES_MAX;
 }
 
 function isStringOrNull(value: unknown): value is string | null {
@@ -140,10 +135,18 @@ function certificateRequest<const Op extends "join_cluster" | "renew_certificate
 ): (message: RawMessage) => CertificateRequest<Op> {
   return (message) => {
     const { request } = message;
-    if (!(request instanceof Uint8Array) || request.length > REQUEST_MAX) {
-      refuse(message, "request", `at most ${REQUEST_MAX} bytes`);
+    const { publicKey, proof, ...others } = isRecord(request) ? request : {};
+    if (!isShortBytes(publicKey) || !isShortBytes(proof)) {
+      refuse(message, "request", `a public key and a proof of at most ${BYTES_MAX} bytes each`);
     }
-    return { op, request: request.slice() }; // copy: a view would keep the whole message while it waits
+    if (Object.keys(others).length > 0) {
+      throw new MessageError(
+        `Cannot handle "${op}": a request has only a public key and a proof, because the scheduler chooses ` +
+          "the certificate's names, role and lifetime",
+      );
+    }
+    // Copy, because a view would keep the whole message in memory while the request waits.
+    return { op, request: { publicKey: publicKey.slice(), proof: proof.slice() } };
   };
 }
 
@@ -185,14 +188,6 @@ export const TRUST_COMMANDS = {
       const { trust } = message;
       if (!isClusterTrust(trust)) refuse(message, "trust", "CAs, revocations and rules");
       return { op: "trust-changed", trust };
-    },
-  },
-  "revoked-changed": {
-    access: THE_SCHEDULER,
-    parse(message: RawMessage): RevokedChanged {
-      const { revoked } = message;
-      if (!isNameList(revoked)) refuse(message, "revoked", "a list of ids");
-      return { op: "revoked-changed", revoked };
     },
   },
 } as const;

@@ -153,7 +153,6 @@ export class Targets {
       case "end-job-program":
       case "tell-console":
       case "trust-changed":
-      case "revoked-changed":
       case "still-held":
       case "still-assigned":
       case "rejoined":
