@@ -20,12 +20,13 @@ function works(...command: [string, ...string[]]): Promise<boolean> {
 }
 
 /**
- * Installs sshd, ip, Chromium and promtool. Does not throw: a test that lacks its program is skipped, and
- * `.ci/run` then fails and names the test.
+ * Installs sshd, ip, nft, Chromium and promtool. Does not throw: a test that lacks its program is skipped,
+ * and `.ci/run` then fails and names the test.
  */
 async function systemPrograms(): Promise<void> {
   if (SSHD === undefined) await installPackage("openssh-server");
   if (!await works("ip", "-V")) await installPackage("iproute2");
+  if (!await works("nft", "--version")) await installPackage("nftables");
   await findChromium();
   const bin = `${cacheFolder()}/dask-distributed/bin`;
   if (await works("promtool", "--version") || await works(`${bin}/promtool`, "--version")) return;

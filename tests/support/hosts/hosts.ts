@@ -12,6 +12,13 @@ import { Folder } from "../files/files.ts";
 import { runToEnd, TestProcess } from "../processes.ts";
 
 const SUBNET = "10.92.0";
+/** The network behind each NAT router. */
+const PRIVATE_SUBNET = "192.168.92";
+const MASQUERADE = "add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; }; " +
+  "add rule ip nat out oifname eth0 masquerade";
+const FIREWALL = "add table inet wall; " +
+  "add chain inet wall in { type filter hook input priority 0; policy drop; }; " +
+  "add rule inet wall in iifname lo accept; add rule inet wall in ct state established,related accept";
 const CHECKOUT = fileURLToPath(root);
 /** This package's dependencies, and those of the stand-ins in `vendor/`. */
 const LIBRARIES = [
@@ -31,6 +38,22 @@ export const HAS_NAMESPACES: boolean = Deno.build.os === "linux" && Deno.uid() =
     ({ code }) => code === 0,
     () => false,
   );
+
+/** Whether hosts can be put behind a firewall or NAT, which also takes nftables. */
+export const HAS_FIREWALLS: boolean = HAS_NAMESPACES &&
+  await runToEnd({ command: ["unshare", "--net", "nft", MASQUERADE] }).then(
+    ({ code }) => code === 0,
+    () => false,
+  );
+
+/**
+ * Which connections reach a host. It can always open connections itself.
+ *
+ * - `"open"`: all.
+ * - `"firewall"`: none; its firewall drops them without an answer.
+ * - `"nat"`: none; it has a router of its own. All such hosts have the same private address.
+ */
+export type Exposure = "open" | "firewall" | "nat";
 
 /** The URLs of the registries. */
 export type Registries = Readonly<Record<"npm" | "npmMirror" | "corp" | "jsr" | "jsrMirror", string>>;
@@ -101,14 +124,39 @@ export class Hosts implements AsyncDisposable {
     return full;
   }
 
-  /** Adds a host that uses the public registries, or their mirrors. */
-  async add(name: string, source: "public" | "mirror"): Promise<Host> {
+  /** Connects a namespace to the network. Returns its address. */
+  async #plugIn(name: string, own: string): Promise<string> {
     const [address, hub] = [`${SUBNET}.${++this.#count + 1}`, `${this.#prefix}-hub`];
-    const own = await this.#namespace(name);
     await shell(
       `ip link add eth0 netns ${own} type veth peer name ${name} netns ${hub}; ip -n ${hub} link set dev ${name} master lan up
       ip -n ${own} addr add ${address}/24 dev eth0; ip -n ${own} link set eth0 up`,
     );
+    return address;
+  }
+
+  /** Connects a namespace to the network through a new NAT router. Returns its private address. */
+  async #plugIntoRouter(name: string, own: string): Promise<string> {
+    const router = await this.#namespace(`${name}-router`);
+    await this.#plugIn(name, router);
+    const [gateway, address] = [`${PRIVATE_SUBNET}.1`, `${PRIVATE_SUBNET}.2`];
+    await shell(
+      `ip link add eth0 netns ${own} type veth peer name inside netns ${router}
+      ip -n ${router} addr add ${gateway}/24 dev inside; ip -n ${router} link set inside up
+      ip -n ${own} addr add ${address}/24 dev eth0; ip -n ${own} link set eth0 up
+      ip -n ${own} route add default via ${gateway}
+      ip netns exec ${router} sh -c 'echo 1 > /proc/sys/net/ipv4/ip_forward'
+      ip netns exec ${router} nft '${MASQUERADE}'`,
+    );
+    return address;
+  }
+
+  /** Adds a host that uses the public registries, or their mirrors. */
+  async add(name: string, source: "public" | "mirror", exposure: Exposure = "open"): Promise<Host> {
+    const own = await this.#namespace(name);
+    const address = exposure === "nat"
+      ? await this.#plugIntoRouter(name, own)
+      : await this.#plugIn(name, own);
+    if (exposure === "firewall") await shell(`ip netns exec ${own} nft '${FIREWALL}'`);
     const { disk, registries } = this;
     const outside = (path: string) => `${disk}/${name}/${path}`;
     const write = (path: string, content: string) => void this.#folder.file(`${name}/${path}`, content);
