@@ -53,8 +53,10 @@ import type { GraphQueue } from "../python/graph_queue.ts";
 import {
   checkTasks,
   checkWorkers,
+  holdersFor,
   identityFor,
   runtimeOfPeer,
+  scatterTargetsFor,
   serializersFor,
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
@@ -142,7 +144,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       const found: Record<Key, readonly Address[]> = Object.create(null);
       for (let i = 0; i < keys.length; i++) { // `??=` skips keys that the request repeats
         const key = keys[i] as Key;
-        found[key] ??= state.tasks.holdersOf(key);
+        found[key] ??= holdersFor(comm, state.tasks.holdersOf(key));
       }
       return found;
     },
@@ -219,6 +221,8 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     ...forwarded(host),
     submit_job: (request, comm, signal) => submitJob(host, request, comm, signal),
     ...jobHandlers(driver, host.refusals),
+    ncores_running: async (request, comm, signal) =>
+      scatterTargetsFor(comm, await driver.request(request, signal) as Record<string, number>),
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);
       return await driver.request(request, signal) as CopyReply | null;

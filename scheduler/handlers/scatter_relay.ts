@@ -13,6 +13,7 @@ import {
   type Key,
   MessageError,
 } from "../../protocol/messages/types/field_validators.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Scatter } from "../../protocol/messages/requests/data_transfer.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
@@ -150,13 +151,16 @@ export class ScatterRelay {
       }
     };
     const copies = copiesOf(broadcast, running.length);
+    // Python workers can't fetch from relayed workers, so those get a Python value only if they must.
+    const direct = running.filter((worker) => !isRelayed(worker));
+    const targets = !typescript && direct.length >= copies ? direct : running;
     using atEnd = new DisposableStack();
     // Scatter again if a value was lost: while the scheduler waits for one worker, another worker that
     // already stored its values may leave, or be told to free the same key. `#give` retries only for the
     // single worker that it sends to, and a worker on which all those attempts fail is skipped.
     for (let tries = 1; tries <= TRIES; tries++) {
-      const passOn = this.#withPeerFetches(data, running, copies, give, atEnd);
-      await scatterToWorkers(data, running, copies, turn, passOn);
+      const passOn = this.#withPeerFetches(data, targets, copies, give, atEnd);
+      await scatterToWorkers(data, targets, copies, turn, passOn);
       if (!this.#dropFreed(holders) || failure !== undefined) break;
     }
     const whoHas = Object.fromEntries(Array.from(holders, ([key, taken]) => [key, [...taken.keys()]]));

@@ -7,6 +7,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import { canDial } from "../../state/model/relayed_results.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
@@ -85,7 +86,10 @@ export function planMoves(
 function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
   // Don't move a result that would take the sender's memory use below the mean.
   if (task.size > sender.maxBytes) return undefined;
-  const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
+  // A Python worker can't fetch from a relayed one, so it could not get its own results back either.
+  const index = recipients.findIndex(({ ws }) =>
+    !task.whoHas.has(ws) && canDial(ws, sender.ws) && canDial(sender.ws, ws)
+  );
   const recipient = recipients[index];
   // Recipients are sorted by free room, so if the result doesn't fit this one, it fits no later one.
   if (recipient === undefined || task.size > recipient.maxBytes) return undefined;

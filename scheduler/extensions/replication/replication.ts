@@ -8,6 +8,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
 import { AcquireReplicasBatch } from "../../state/replicas/acquire_replicas_batch.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import { canDial, isOnlyRelayed } from "../../state/model/relayed_results.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { Receivers } from "../../state/replicas/receivers.ts";
 import { ReplicaRetrySchedule } from "../../state/replicas/replica_retry_schedule.ts";
@@ -109,6 +110,11 @@ export class Replication implements Extension {
           Number(b.pool === holder?.pool) - Number(a.pool === holder?.pool)
         );
         for (const { candidates } of ownFirst) {
+          // One replica on a worker that accepts connections takes later fetches off the relay.
+          if (isOnlyRelayed(ts) && chosen.values().every((ws) => ws.isRelayed)) {
+            const isDirect = (ws: WorkerState) => fits(ws) && !ws.isRelayed;
+            for (const ws of candidates.choose(Math.min(lacking(), 1), ts.size, isDirect)) chosen.add(ws);
+          }
           for (const ws of candidates.choose(lacking(), ts.size, fits)) chosen.add(ws);
         }
         if (chosen.size > 0) receivers.set(ts, chosen);
@@ -277,8 +283,8 @@ function whyGone({ senders }: CopyJob): string | undefined {
 
 /**
  * Returns why none of the remaining receivers can fetch a result; undefined if one still might. Each receiver
- * must have tried to fetch this particular result. A recorded failure between two workers is not enough,
- * because it may have been caused by a different result.
+ * must have tried to fetch this particular result, if it can dial a holder. A recorded failure between two
+ * workers is not enough, because it may have been caused by a different result.
  */
 function whyStuck(
   m: SchedulerMachine,
@@ -286,9 +292,10 @@ function whyStuck(
   receivers: ReadonlySet<WorkerState>,
   refused: ReadonlySet<WorkerState> | undefined,
 ): string | undefined {
-  if (refused === undefined) return undefined;
+  if (refused === undefined && !isOnlyRelayed(ts)) return undefined;
   for (const ws of receivers) {
-    if (!refused.has(ws) || m.features.reachability.canHave(ws, ts)) return undefined;
+    const mayTry = refused?.has(ws) !== true && ts.whoHas.list.some((holder) => canDial(ws, holder));
+    if (mayTry || m.features.reachability.canHave(ws, ts)) return undefined;
   }
   const [[receiver], [holder]] = [receivers, ts.whoHas];
   return receiver === undefined || holder === undefined
@@ -323,8 +330,9 @@ function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
   }
 }
 
+/** Orders holders by how suitable they are to keep a replica. */
 function byLoad(left: WorkerState, right: WorkerState): number {
-  return left.nbytes - right.nbytes;
+  return Number(left.isRelayed) - Number(right.isRelayed) || left.nbytes - right.nbytes;
 }
 
 /** Returns the running workers with one of these addresses, names or hosts; all for null. */

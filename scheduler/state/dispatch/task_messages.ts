@@ -12,6 +12,7 @@ import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
 import type { ClientState } from "../model/client_state.ts";
+import { canDial } from "../model/relayed_results.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
@@ -86,15 +87,30 @@ function inputsFor(
       return [dts.key, dts.nbytes, spare(m, dts, ws)];
     }
     if (dts.whoHas.size > 0) {
-      return [
-        dts.key,
-        dts.nbytes,
-        isFullyConnected ? holders(dts) : m.features.reachability.holders(ws, dts),
-      ];
+      const { list } = dts.whoHas;
+      const reached = isFullyConnected
+        ? list
+        : list.filter((holder) => m.features.reachability.failure(ws, holder) === undefined);
+      return [dts.key, dts.nbytes, sourcesFor(ws, reached)];
     }
     assert(ts.processingOn === null, "An assigned task has an input that is not in memory");
     return [dts.key, dts.nbytes, ws.addresses]; // the input is being computed on this worker
   });
+}
+
+/**
+ * Returns the addresses from which `ws` should fetch a result first: those of the other `holders` that accept
+ * connections, or else all that it can dial. A worker that gets nothing there asks for the rest.
+ */
+export function sourcesFor(ws: WorkerState, holders: readonly WorkerState[]): readonly Address[] { // hot: per input
+  const only = holders.length === 1 ? holders[0] : undefined;
+  if (only !== undefined && !only.isRelayed) return only.addresses;
+  const hasDirect = holders.some((holder) => !holder.isRelayed && holder !== ws);
+  const addresses: Address[] = [];
+  for (const holder of holders) {
+    if (hasDirect ? !holder.isRelayed : canDial(ws, holder)) addresses.push(holder.address);
+  }
+  return addresses;
 }
 
 /** Returns a few holders that `ws` can reach. Listing all would make each message grow with the cluster. */
@@ -221,10 +237,13 @@ export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState):
 /**
  * Returns the addresses of a result's holders. Which holder is listed first depends on the client, so that
  * clients don't all fetch from the same worker. It is chosen among the workers with the same runtime as the
- * original holder, because a replica in the other runtime is a converted value.
+ * original holder, because a replica in the other runtime is a converted value. Relayed workers are the last
+ * choice.
  */
 function holdersFor(ts: TaskState, cs: ClientState): Address[] {
   const { list } = ts.whoHas;
-  const chosen = new Random(seedOf(cs.id)).pick(list.filter(({ pool }) => pool === list[0]?.pool));
+  const alike = list.filter(({ pool }) => pool === list[0]?.pool);
+  const direct = alike.filter(({ isRelayed }) => !isRelayed);
+  const chosen = new Random(seedOf(cs.id)).pick(direct.length > 0 ? direct : alike);
   return [chosen, ...list.filter((ws) => ws !== chosen)].map(({ address }) => address);
 }

@@ -50,7 +50,8 @@ export function removeReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerStat
 export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ws.needsWhat.has(ts)) return true;
   for (const { dependencies } of ws.fetchingFollowers) if (dependencies.has(ts)) return true;
-  return m.features.retirements.isToFetch(ts, ws) || m.extensions.isToFetch(ts, ws);
+  return m.features.retirements.isToFetch(ts, ws) || m.extensions.isToFetch(ts, ws) ||
+    m.features.directCopies.isToFetch(ts, ws);
 }
 
 /** Tells all holders to free a result. The replicas count as gone immediately. */

@@ -15,6 +15,7 @@ import { HoldBack } from "./hold_back/hold_back.ts";
 import { Jobs } from "./jobs/jobs.ts";
 import { JournalHandler } from "./journal/journal_handler.ts";
 import { Limiters } from "./limits/limiters.ts";
+import { DirectCopies } from "./reachability/direct_copies.ts";
 import { Reachability } from "./reachability/reachability.ts";
 import { Retirements } from "./retirement/retirements.ts";
 import { Retries } from "./retries/retries.ts";
@@ -50,6 +51,7 @@ export class Features implements FeatureHooks {
   readonly taskMemory: TaskMemory;
   readonly jobs: Jobs;
   readonly reachability: Reachability;
+  readonly directCopies: DirectCopies;
   readonly changedResults: ChangedResults;
   readonly retirements: Retirements;
   readonly disconnectedClients: DisconnectedClients;
@@ -89,8 +91,9 @@ export class Features implements FeatureHooks {
     // Then those that start tasks, or answer requests.
     this.retries = this.#add(new Retries(m));
     this.limiters = this.#add(new Limiters(m));
+    this.directCopies = this.#add(new DirectCopies(m));
     this.holdBack = this.#add(
-      new HoldBack(m, this.retries, this.disconnectedClients.suspended, this.limiters),
+      new HoldBack(m, this.retries, this.disconnectedClients.suspended, this.limiters, this.directCopies),
     );
     this.#add(new OverdueSuspects(m));
     this.workerWaits = this.#add(new WorkerWaits(m));

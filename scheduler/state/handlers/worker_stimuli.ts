@@ -195,6 +195,7 @@ export function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_i
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
       m.features.retirements.fetched(ts, ws);
+      m.features.directCopies.fetched(ts, ws);
       m.extensions.fetched(m, ts, ws);
     } else if (!isGivenInFlight(ws, stimulus_id)) redundant.push(key);
   }

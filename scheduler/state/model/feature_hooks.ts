@@ -35,6 +35,7 @@ export interface FeatureHooks extends Required<Feature> {
   readonly taskMemory: TaskMemoryHooks;
   readonly jobs: JobHooks;
   readonly reachability: ReachabilityHooks;
+  readonly directCopies: DirectCopyHooks;
   readonly retirements: RetirementHooks;
   readonly changedResults: ChangedResultHooks;
   readonly disconnectedClients: DisconnectedClientHooks;
@@ -56,7 +57,8 @@ export interface LimitUse {
 }
 
 /**
- * Keeps ready tasks from starting: for a retry delay, for a limit, or while their clients are disconnected.
+ * Keeps ready tasks from starting: for a retry delay, for a limit, for copies of their inputs, or while their
+ * clients are disconnected.
  */
 export interface HoldBackHooks {
   /** Whether no task is held back, or needed only by disconnected clients. */
@@ -66,7 +68,7 @@ export interface HoldBackHooks {
   /** Holds back a ready task if it may not start now. Returns whether it did. */
   stops(ts: TaskState): boolean;
   /** Returns why a ready task is held back; undefined if it is not. */
-  causeOf(ts: TaskState): "suspended" | "retry-delay" | LimitUse | undefined;
+  causeOf(ts: TaskState): "suspended" | "retry-delay" | "direct-copies" | LimitUse | undefined;
   /** Whether a task that its worker gave back may go straight to another one. */
   mayMove(ts: TaskState): boolean;
   /**
@@ -157,7 +159,7 @@ export type Reader = WorkerState | null;
 
 /** Knows which workers can't fetch results from which others. */
 export interface ReachabilityHooks {
-  /** Whether every worker can fetch from every other, as far as known. */
+  /** Whether no fetch has failed lately. Even then, Python workers can't fetch from relayed ones. */
   isFullyConnected(now: number): boolean;
   /** Returns why `reader` can't fetch from `holder`; undefined if it can. */
   failure(reader: Reader, holder: WorkerState): string | undefined;
@@ -173,6 +175,16 @@ export interface ReachabilityHooks {
   reroutes(ts: TaskState): boolean;
   /** Forgets the failures of a worker: it has left, or has renewed its certificate. */
   forget(ws: WorkerState): void;
+}
+
+/** Copies results from relayed workers to workers that Python workers can dial. */
+export interface DirectCopyHooks {
+  /** The worker that was asked to fetch each result, and the bytes that this adds to its `incomingBytes`. */
+  readonly asked: Iterable<readonly [TaskState, { readonly receiver: WorkerState; readonly bytes: number }]>;
+  /** Whether a worker was told to copy a result. */
+  isToFetch(ts: TaskState, ws: WorkerState): boolean;
+  /** A worker has fetched a result. */
+  fetched(ts: TaskState, ws: WorkerState): void;
 }
 
 /** Drains workers before they leave. */

@@ -5,7 +5,7 @@ import type { Departure } from "../../../protocol/messages/monitoring/worker_dep
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { workerLabel } from "../../../protocol/messages/monitoring/worker_label.ts";
-import { hostOf } from "../../../protocol/messages/types/address.ts";
+import { hostOf, isRelayed } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
@@ -140,6 +140,8 @@ export class WorkerState {
   readonly name: string;
   /** Host part of the address. */
   readonly host: string;
+  /** Whether the worker accepts no connections, and is reached through the scheduler's relay. */
+  readonly isRelayed: boolean;
   /** The strings that can match this worker in a task's restrictions. Owned by `WorkerNames`. */
   aliases: readonly string[] = [];
   /** Pool of workers with the same runtime. */
@@ -192,7 +194,7 @@ export class WorkerState {
   readonly fetchingFollowers: Set<TaskState> = new Set();
   /** Bytes that this worker must fetch. */
   networkBytes = 0;
-  /** Bytes that this worker was asked to take over from retiring workers. Owned by `ReplicaRequests`. */
+  /** Bytes that this worker was asked to copy from retiring or relayed ones. Owned by `ReplicaRequests`. */
   incomingBytes = 0;
   /** Bit mask of the pool's sets that contain this worker. Owned by `WorkerSet`. */
   marks = 0;
@@ -254,6 +256,7 @@ export class WorkerState {
     this.addresses = [info.address];
     this.name = info.name;
     this.host = hostOf(info.address);
+    this.isRelayed = isRelayed(info.address);
     this.pool = pool;
     this.nthreads = Math.max(info.nthreads, 1);
     this.memoryLimit = info.memory_limit ?? 0;

@@ -7,6 +7,7 @@
  */
 
 import { Demand, roundsOf } from "../model/load/resource_demand.ts";
+import { slowdownOf } from "../model/relayed_results.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -167,8 +168,10 @@ export function fetchTime(m: SchedulerMachine, ts: TaskState, ws: WorkerState, p
     // Other workers may be fetching the same input over its holders' links. The scheduler does not count
     // them, so use an upper bound: all that other workers fetch, or one copy for each other dependent.
     const copies = Math.min(dts.waiters.size, pool.running.size) - 1;
-    nbytes += dts.size + Math.max(Math.min(fetchedByOthers, copies * dts.size), 0) / dts.whoHas.size;
-    latency = FETCH_LATENCY[pool.runtime];
+    const shared = Math.max(Math.min(fetchedByOthers, copies * dts.size), 0) / dts.whoHas.size;
+    const slowdown = slowdownOf(dts);
+    nbytes += slowdown * (dts.size + shared);
+    latency = Math.max(latency, slowdown * FETCH_LATENCY[pool.runtime]);
   }
   return latency + nbytes / m.bandwidth;
 }
@@ -183,7 +186,7 @@ export function transferCost(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   let seconds = 0;
   for (const dts of ts.dependencies.list) {
     if (dts.whoHas.has(ws) || ws.needsWhat.has(dts)) continue;
-    seconds += (latency + dts.size / m.bandwidth) / Math.max(dts.waiters.size, 1);
+    seconds += slowdownOf(dts) * (latency + dts.size / m.bandwidth) / Math.max(dts.waiters.size, 1);
   }
   return seconds;
 }

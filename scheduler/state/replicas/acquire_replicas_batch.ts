@@ -4,7 +4,8 @@
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import { holders } from "../dispatch/task_messages.ts";
+import { sourcesFor } from "../dispatch/task_messages.ts";
+import { canDial } from "../model/relayed_results.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -13,8 +14,9 @@ import type { WorkerState } from "../model/worker_state.ts";
 export class AcquireReplicasBatch {
   readonly #byReceiver = new Map<WorkerState, TaskState[]>();
 
-  /** Adds a request for `receiver` to fetch the result of `ts`. */
+  /** Adds a request for `receiver` to fetch the result of `ts`, unless it can dial no holder yet. */
   add(receiver: WorkerState, ts: TaskState): void {
+    if (!ts.whoHas.list.some((holder) => canDial(receiver, holder))) return;
     const tasks = this.#byReceiver.get(receiver);
     if (tasks === undefined) this.#byReceiver.set(receiver, [ts]);
     else tasks.push(ts);
@@ -27,7 +29,7 @@ export class AcquireReplicasBatch {
       const whoHas: Record<string, readonly Address[]> = Object.create(null);
       const nbytes: Record<string, number> = Object.create(null);
       for (const ts of tasks) {
-        whoHas[ts.key] = holders(ts);
+        whoHas[ts.key] = sourcesFor(ws, ts.whoHas.list);
         nbytes[ts.key] = ts.nbytes;
       }
       m.outbox.sendToWorker(ws, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });

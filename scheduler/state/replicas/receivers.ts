@@ -10,10 +10,11 @@ interface Receiver extends HeapItem {
   bytes: number;
 }
 
-/** A heap of workers, ordered by the bytes that they hold or will receive. */
+/** A heap of workers, ordered by the bytes that they hold or will receive. Relayed workers lose ties. */
 export class Receivers {
   readonly #byBytes = new Heap<Receiver>((left, right) =>
-    (left.bytes - right.bytes || left.position - right.position) < 0
+    (left.bytes - right.bytes || Number(left.worker.isRelayed) - Number(right.worker.isRelayed) ||
+      left.position - right.position) < 0
   );
 
   /** @param bytesOf Returns the initial byte count of a worker. */

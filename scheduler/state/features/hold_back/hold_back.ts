@@ -1,9 +1,10 @@
 /**
  * Holds back ready tasks that may not start yet. Every task passes this check before it is placed. A task is
- * held back for one of three reasons:
+ * held back for one of four reasons:
  *
  * - It is waiting out its retry delay (`../retries/`).
  * - It is suspended: only disconnected clients need it (`../disconnected_clients/`).
+ * - It is a Python task, and its inputs are being copied from relayed workers (`../reachability/`).
  * - Its limit has no room (`../limits/`).
  *
  * Such a task is in the state `waiting`, and no worker has it.
@@ -11,38 +12,53 @@
 
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Check, Feature, HoldBackHooks } from "../../model/feature_hooks.ts";
+import { lacksDirectInput } from "../../model/relayed_results.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import type { SuspendedTasks } from "../disconnected_clients/suspended_tasks.ts";
 import type { Limiters } from "../limits/limiters.ts";
+import type { DirectCopies } from "../reachability/direct_copies.ts";
 import type { Retries } from "../retries/retries.ts";
 
-/** Combines the three reasons, so that the transitions ask one question. */
+/** Combines the four reasons, so that the transitions ask one question. */
 export class HoldBack implements HoldBackHooks, Feature {
   readonly #m: SchedulerMachine;
   readonly #retries: Retries;
   readonly #suspended: SuspendedTasks;
   readonly #limiters: Limiters;
+  readonly #copies: DirectCopies;
 
-  constructor(m: SchedulerMachine, retries: Retries, suspended: SuspendedTasks, limiters: Limiters) {
+  constructor(
+    m: SchedulerMachine,
+    retries: Retries,
+    suspended: SuspendedTasks,
+    limiters: Limiters,
+    copies: DirectCopies,
+  ) {
     this.#m = m;
     this.#retries = retries;
     this.#suspended = suspended;
     this.#limiters = limiters;
+    this.#copies = copies;
   }
 
   get isEmpty(): boolean {
-    return this.#retries.size === 0 && this.#suspended.size === 0 && !this.#limiters.hasWaiting;
+    return this.#retries.size === 0 && this.#suspended.size === 0 && !this.#limiters.hasWaiting &&
+      this.#copies.size === 0;
   }
 
   mayStop(ts: TaskState): boolean { // hot: per task
-    return ts.limit !== null || this.#retries.isDelayed(ts) || this.#suspended.has(ts);
+    return ts.limit !== null || this.#retries.isDelayed(ts) || this.#suspended.has(ts) ||
+      lacksDirectInput(ts);
   }
 
   stops(ts: TaskState): boolean { // hot: per task
+    this.#copies.remove(ts);
     if (!this.mayStop(ts)) return false;
-    const isStopped = this.#retries.isDelayed(ts) || this.#suspended.has(ts) || ts.waitingOn.size > 0;
+    const isStopped = this.#retries.isDelayed(ts) || this.#suspended.has(ts) || ts.waitingOn.size > 0 ||
+      (lacksDirectInput(ts) && this.#copies.request(ts));
+    if (!isStopped && ts.limit === null) return false;
     if (!isStopped && this.#limiters.of(ts)?.holders.has(ts) === true) return false;
     // A task that waits for a worker returns to the state `waiting`, and so comes here again.
     if (ts.state !== State.WAITING) this.#m.recommendations.add(ts, State.WAITING);
@@ -54,6 +70,7 @@ export class HoldBack implements HoldBackHooks, Feature {
   causeOf(ts: TaskState): ReturnType<HoldBackHooks["causeOf"]> {
     if (this.#suspended.has(ts)) return "suspended";
     if (this.#retries.isDelayed(ts)) return "retry-delay";
+    if (this.#copies.has(ts)) return "direct-copies";
     const limiter = this.#limiters.of(ts);
     return limiter?.waiting.has(ts) === true ? limiter : undefined;
   }
@@ -90,6 +107,7 @@ export class HoldBack implements HoldBackHooks, Feature {
   taskMoved(ts: TaskState, start: State): void { // hot: per transition
     const isUnderway = ts.state === State.WAITING || ts.state === State.QUEUED ||
       ts.state === State.PROCESSING;
+    if (ts.state !== State.WAITING) this.#copies.remove(ts);
     if (ts.state === State.FORGOTTEN) this.#retries.remove(ts);
     if (ts.limit !== null && !isUnderway) {
       // If no start was reported, as for a cancelled task or a lost worker, the task may have just started.
@@ -112,6 +130,7 @@ export class HoldBack implements HoldBackHooks, Feature {
   }
 
   inputLost(ts: TaskState): void {
+    this.#copies.remove(ts);
     this.#limiters.remove(ts);
   }
 

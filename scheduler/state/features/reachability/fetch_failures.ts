@@ -4,10 +4,10 @@ import { assert } from "../../../../internal/assert.ts";
 import type { FetchFailed } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { takeBack } from "../../dispatch/chain_pipelining.ts";
-import { holders } from "../../dispatch/task_messages.ts";
 import { freeValue, isToFetch } from "../../dispatch/worker_accounting.ts";
 import { isLate } from "../../handlers/worker_membership.ts";
 import type { FeatureHooks } from "../../model/feature_hooks.ts";
+import { canDial } from "../../model/relayed_results.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Unreachable } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
@@ -78,7 +78,7 @@ export function refreshWhoHas(
   hasGivenUp: boolean,
 ): void {
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
-  const isFullyConnected = m.features.reachability.isFullyConnected(m.now);
+  m.features.reachability.isFullyConnected(m.now); // expires old records of failed fetches
   let known = false;
   for (const key of keys) {
     const ts = m.tasks.get(key);
@@ -87,11 +87,14 @@ export function refreshWhoHas(
       freeValue(m, key, ws);
       continue;
     }
-    const isCutOff = !isFullyConnected && ts.whoHas.size > 0 && !m.features.reachability.canHave(ws, ts);
+    const isCutOff = ts.whoHas.size > 0 && !m.features.reachability.canHave(ws, ts);
     if (isCutOff && (hasGivenUp || !m.extensions.isToFetch(ts, ws))) {
       moveDependents(m, ts, ws);
     } else {
-      whoHas[key] = isFullyConnected || isCutOff ? holders(ts) : m.features.reachability.holders(ws, ts);
+      // Relayed holders are listed too, because the worker has not got the result from the direct ones.
+      whoHas[key] = isCutOff
+        ? ts.whoHas.list.filter((holder) => canDial(ws, holder)).map(({ address }) => address)
+        : m.features.reachability.holders(ws, ts);
       known = true;
     }
   }

@@ -1,4 +1,4 @@
-/** Tracks the replicas that were requested to drain a retiring worker. */
+/** Tracks the replicas that were requested to drain a retiring worker, or for Python tasks. */
 
 import type { TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";

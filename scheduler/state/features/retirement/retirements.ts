@@ -200,7 +200,7 @@ export class Retirements implements RetirementHooks, Feature, Iterable<Retiremen
       check(waiting.size > 0 && waiting.isSubsetOf(this.#byWorker), `retire request ${ask} would never end`);
     }
     const coming = new Map<WorkerState, number>();
-    for (const { asked } of this) {
+    for (const { asked } of [...this, this.#m.features.directCopies]) {
       for (const [, { receiver, bytes }] of asked) coming.set(receiver, (coming.get(receiver) ?? 0) + bytes);
     }
     for (const ws of this.#m.workers.values()) {

@@ -1,6 +1,7 @@
 /** Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`). */
 
 import { assert } from "../../../../internal/assert.ts";
+import { slowdownOf } from "../../model/relayed_results.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskState } from "../../model/task_state.ts";
 
@@ -28,7 +29,7 @@ export class MoveTotals {
 /** Returns the cost level of moving a task, an index into `COST_MULTIPLIERS`; 0 if it has no inputs. */
 export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState): number {
   let nbytes = 0;
-  for (const dts of dependencies.list) nbytes += dts.size;
+  for (const dts of dependencies.list) nbytes += slowdownOf(dts) * dts.size;
   if (nbytes === 0) return 0;
   const ratio = nbytes / m.bandwidth / Math.max(group.prefix.duration, 1e-6);
   return Math.min(Math.max(Math.round(Math.log2(ratio) + 6), 1), COST_MULTIPLIERS.length - 1);
