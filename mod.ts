@@ -128,7 +128,7 @@ export type { Gathered, WholeValue } from "./client/submit/types.ts";
 export type { PythonFunction } from "./client/submitter.ts";
 export type { ConnectionLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/tls_session_info.ts";
-export type { ClientAccess, Grant } from "./protocol/messages/types/access_grant.ts";
+export type { ClientAccess, Grant, JoinedPeer } from "./protocol/messages/types/access_grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
 export { MessageError } from "./protocol/messages/types/field_validators.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";

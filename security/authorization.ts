@@ -48,10 +48,13 @@ const FIELDS: readonly string[] = [...PATTERNS, "role", "access"];
 
 /** The compiled form of {@linkcode Authorization}. */
 export class AuthorizationRules {
+  /** The rules as they were given. */
+  readonly given: readonly CertificateRule[];
   readonly #rules: readonly CompiledRule[];
 
   /** Compiles rules that {@linkcode checkAuthorization} has validated. */
   constructor(authorization: Authorization) {
+    this.given = authorization.rules;
     this.#rules = authorization.rules.map((rule) => new CompiledRule(rule));
   }
 

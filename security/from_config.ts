@@ -15,6 +15,9 @@ const TEXTS = {
   tlsSchedulerKey: "scheduler.key",
   tlsWorkerCert: "worker.cert",
   tlsWorkerKey: "worker.key",
+  tlsWorkerIssuerCert: "worker-issuer.cert",
+  tlsWorkerIssuerKey: "worker-issuer.key",
+  tlsTokenIssuerCert: "token-issuer.cert",
   tlsCrlFile: "crl-file",
 } as const;
 

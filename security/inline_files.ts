@@ -1,7 +1,7 @@
 /** Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere. */
 
 import { isPemText, readBytes, readPems, textOf } from "./material/pem.ts";
-import type { TlsRole } from "./roles.ts";
+import { forRole, type TlsRole } from "./roles.ts";
 import type { Security } from "./security.ts";
 import { pem } from "./x509/pem.ts";
 
@@ -11,13 +11,6 @@ const MAX_BYTES = 64 * 1024 * 1024;
 /** The first byte of every DER file: the tag of a sequence. */
 const DER = 0x30;
 
-/** The `Security` fields that hold each role's certificate and key. */
-const PAIRS = {
-  client: ["tlsClientCert", "tlsClientKey"],
-  scheduler: ["tlsSchedulerCert", "tlsSchedulerKey"],
-  worker: ["tlsWorkerCert", "tlsWorkerKey"],
-} as const;
-
 /**
  * Returns `security` for a role on another machine, or with other permissions: as plain data, with the
  * contents of files in place of their paths, and without the keys of other roles.
@@ -25,8 +18,7 @@ const PAIRS = {
  * @throws {SecurityError} If a file can't be read.
  */
 export async function portable(security: Security, role: TlsRole): Promise<Security> {
-  const others = Object.entries(PAIRS).flatMap(([name, pair]) => name === role ? [] : [...pair]);
-  const fields = Object.entries(security).filter(([field]) => !others.some((other) => other === field));
+  const fields = Object.entries(forRole(security, role));
   return Object.fromEntries(
     await Promise.all(fields.map(async ([field, value]) => [field, await contentOf(field, value)] as const)),
   );

@@ -3,7 +3,9 @@
  * for both new and open connections. A `PeerTrustPolicy` is immutable: a reload creates a new one.
  */
 
-import type { Grant } from "../protocol/messages/types/access_grant.ts";
+import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
+import { isJoinIssuer, JOINED_GRANTS, joinedOf } from "./join_ids.ts";
+import { identityOf } from "./x509/identity.ts";
 import type { AuthorizationRules } from "./authorization.ts";
 import type { RefusalKind } from "./tls_errors.ts";
 import { findPath, type PathRequirements } from "./x509/path_validation.ts";
@@ -21,10 +23,20 @@ export interface Refused {
 
 /** A peer that is accepted. */
 export interface Admitted {
-  /** The peer's role and rights; undefined if there are no authorization rules. */
+  /** The peer's role and rights; undefined for an ordinary certificate if there are no rules. */
   readonly grant: Grant | undefined;
+  /** The ids of a token or joined worker. */
+  readonly joined?: JoinedPeer;
   /** The certificates from the peer's own up to the trusted CA. */
   readonly path: readonly Certificate[];
+}
+
+/** The parts of a policy that come with joining by token. */
+export interface JoiningTrust {
+  /** The CA of tokens, if this role is a scheduler that accepts them. */
+  readonly tokenIssuer?: Certificate | undefined;
+  /** The `identity` of the only certificate that may be the scheduler's. */
+  readonly schedulerIdentity?: string | undefined;
 }
 
 /**
@@ -38,17 +50,48 @@ export class PeerTrustPolicy {
   readonly revocation: Revocation;
   /** Authorization rules; undefined if every certificate may do everything, as in Dask. */
   readonly rules: AuthorizationRules | undefined;
+  /** The token issuer and the pinned scheduler. */
+  readonly joining: JoiningTrust;
 
   /** Combines parts that were already validated. */
-  constructor(cas: readonly Certificate[], revocation: Revocation, rules: AuthorizationRules | undefined) {
+  constructor(
+    cas: readonly Certificate[],
+    revocation: Revocation,
+    rules: AuthorizationRules | undefined,
+    joining: JoiningTrust = {},
+  ) {
     this.cas = cas;
     this.revocation = revocation;
     this.rules = rules;
+    this.joining = joining;
   }
 
-  /** Checks the certificate chain of a new peer. */
-  admit(chain: readonly Certificate[], demands: Required<PathRequirements>): Admitted | Refused {
-    const verdict = this.#judge(chain, demands, "");
+  /** Returns the trusted CAs, with the token issuer if `acceptsTokens`. */
+  anchors(acceptsTokens: boolean): readonly Certificate[] {
+    const { tokenIssuer } = this.joining;
+    return acceptsTokens && tokenIssuer !== undefined ? [...this.cas, tokenIssuer] : this.cas;
+  }
+
+  /** Returns a refusal if a scheduler is pinned, and `identity` is not its identity. */
+  refusalAsScheduler(identity: string, name: string): Refused | undefined {
+    if ((this.joining.schedulerIdentity ?? identity) === identity) return undefined;
+    return {
+      kind: "unauthorized",
+      reason: `its certificate "${name}" does not have the names of the scheduler that the join token is for`,
+    };
+  }
+
+  /**
+   * Checks the certificate chain of a new peer.
+   *
+   * @param acceptsTokens Whether the peer has connected to a listener for tokens.
+   */
+  admit(
+    chain: readonly Certificate[],
+    demands: Required<PathRequirements>,
+    acceptsTokens: boolean = false,
+  ): Admitted | Refused {
+    const verdict = this.#judge(chain, this.anchors(acceptsTokens), demands, "");
     if ("kind" in verdict) return verdict;
     const stale = this.revocation.staleness(verdict.path, demands.now);
     return stale === undefined
@@ -61,13 +104,18 @@ export class PeerTrustPolicy {
    * connection.
    */
   keep(chain: readonly Certificate[]): Admitted | Refused {
-    return this.#judge(chain, {}, " any more");
+    return this.#judge(chain, this.anchors(true), {}, " any more");
   }
 
-  #judge(chain: readonly Certificate[], demands: PathRequirements, since: string): Admitted | Refused {
+  #judge(
+    chain: readonly Certificate[],
+    cas: readonly Certificate[],
+    demands: PathRequirements,
+    since: string,
+  ): Admitted | Refused {
     const [leaf] = chain;
     if (leaf === undefined) return { kind: "handshake", reason: "it showed no certificate" };
-    const path = this.#path(chain, demands);
+    const path = this.#path(chain, cas, demands);
     if (path === undefined) {
       return {
         kind: "handshake",
@@ -81,27 +129,56 @@ export class PeerTrustPolicy {
         : ` (of the CA ${quoted([revoked.certificate])} above it)`;
       return { kind: "revoked", reason: `its certificate ${quoted(chain)}${whose} ${revoked.reason}` };
     }
+    return path.some(isJoinIssuer) ? this.#byIssuer(path) : this.#byRules(leaf, path);
+  }
+
+  /** Judges a certificate below one of the issuers for joining. Rules don't apply to it. */
+  #byIssuer(path: readonly Certificate[]): Admitted | Refused {
+    const joined = joinedOf(path);
+    if (joined === undefined) {
+      return {
+        kind: "unauthorized",
+        reason: `its certificate ${
+          quoted(path)
+        } is from an issuer for joining, which may not sign such a certificate`,
+      };
+    }
+    const revoked = this.revocation.refusalOfId(joined);
+    if (revoked !== undefined) {
+      return { kind: "revoked", reason: `its certificate ${quoted(path)} ${revoked}` };
+    }
+    return { grant: JOINED_GRANTS[joined.kind], joined, path };
+  }
+
+  #byRules(leaf: Certificate, path: readonly Certificate[]): Admitted | Refused {
     if (this.rules === undefined) return { grant: undefined, path };
     const grant = this.rules.grant(leaf);
-    if (grant !== undefined) return { grant, path };
-    return {
-      kind: "unauthorized",
-      reason: `no rule of "authorization" fits its certificate ${quoted(chain)}`,
-    };
+    if (grant === undefined) {
+      return {
+        kind: "unauthorized",
+        reason: `no rule of "authorization" fits its certificate ${quoted(path)}`,
+      };
+    }
+    if (grant.role !== "scheduler") return { grant, path };
+    return this.refusalAsScheduler(identityOf(leaf), certificateName(leaf)) ?? { grant, path };
   }
 
   /**
    * Finds a path to a trusted CA, preferring one without revoked CAs, because a renewed CA may be listed next
    * to its revoked predecessor.
    */
-  #path(chain: readonly Certificate[], demands: PathRequirements): readonly Certificate[] | undefined {
+  #path(
+    chain: readonly Certificate[],
+    cas: readonly Certificate[],
+    demands: PathRequirements,
+  ): readonly Certificate[] | undefined {
     const [leaf, ...rest] = chain;
     if (leaf === undefined) return undefined;
     const isFit = (certificate: Certificate): boolean => !this.revocation.names(certificate);
-    const [fit, fitCas] = [rest.filter(isFit), this.cas.filter(isFit)];
+    const [fit, fitCas] = [rest.filter(isFit), cas.filter(isFit)];
     const path = findPath([leaf, ...fit], fitCas, demands);
-    const isAll = fit.length === rest.length && fitCas.length === this.cas.length;
-    return path !== undefined || isAll ? path : findPath(chain, this.cas, demands);
+    const isAll = fit.length === rest.length && fitCas.length === cas.length;
+    return path !== undefined || isAll ? path : findPath(chain, cas, demands);
   }
 }
 

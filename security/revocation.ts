@@ -8,6 +8,9 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { toBase64 } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { described } from "../internal/options/described.ts";
+import type { JoinedPeer } from "../protocol/messages/types/access_grant.ts";
+import { joinIdKind, tokenIdOf } from "./join_ids.ts";
+import { looksLikeToken } from "./material/token_text.ts";
 import { hexOf } from "./x509/certificate.ts";
 import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";
@@ -203,7 +206,7 @@ export function checkLists(
 /**
  * Checks `tlsRevoked`.
  *
- * @throws {SecurityError} If an entry is neither a fingerprint nor a serial number.
+ * @throws {SecurityError} If an entry is not a fingerprint, a serial number or an id.
  */
 export function checkRevoked(value: unknown): readonly string[] {
   if (!Array.isArray(value)) {
@@ -215,10 +218,17 @@ export function checkRevoked(value: unknown): readonly string[] {
         `"tlsRevoked[${at}]" must be a string (in YAML, put it in quotes), not ${described(entry)}`,
       );
     }
+    if (joinIdKind(entry) !== undefined) continue;
+    if (looksLikeToken(entry)) {
+      throw new SecurityError(
+        `"tlsRevoked[${at}]" is a whole token: give its id, such as "token-0123456789ab"`,
+      );
+    }
     if (!/^(?:[0-9A-F]{64}|[0-9A-F]{1,40})$/.test(hexOf(entry))) {
       throw new SecurityError(
         `"tlsRevoked[${at}]" is "${entry}": it must be a SHA-256 fingerprint (64 hexadecimal digits), or a serial ` +
-          "number in hexadecimal (40 digits at most), as openssl x509 prints them",
+          "number in hexadecimal (40 digits at most), as openssl x509 prints them, or the id of a joined " +
+          "worker, a token or an issuer",
       );
     }
     if (SHA1_FINGERPRINT.test(entry)) {
@@ -233,7 +243,11 @@ export function checkRevoked(value: unknown): readonly string[] {
 
 /** Checks certificates against the revocation lists and `tlsRevoked`. */
 export class Revocation {
+  /** The entries of `tlsRevoked`, without repeats. */
+  readonly entries: ReadonlySet<string>;
   readonly #lists: readonly RevocationList[];
+  /** For each token that has a revoked worker, the id of one. */
+  readonly #closedTokens = new Map<string, string>();
   readonly #fingerprints = new Set<string>();
   readonly #serials = new Set<string>();
   /** Caches whether a CA signed a list, by list and by the CA's fingerprint. */
@@ -242,9 +256,14 @@ export class Revocation {
   /** Takes revocation lists and `tlsRevoked` entries that were already validated. */
   constructor(lists: readonly RevocationList[], revoked: readonly string[]) {
     this.#lists = lists;
-    for (const entry of revoked.map(hexOf)) {
-      if (entry.length === 64) this.#fingerprints.add(entry);
-      else this.#serials.add(entry.replace(/^0+(?=.)/, ""));
+    this.entries = new Set(revoked);
+    for (const entry of revoked) {
+      const kind = joinIdKind(entry);
+      if (kind === "worker") this.#closedTokens.set(tokenIdOf(entry), entry);
+      if (kind !== undefined) continue;
+      const hex = hexOf(entry);
+      if (hex.length === 64) this.#fingerprints.add(hex);
+      else this.#serials.add(hex.replace(/^0+(?=.)/, ""));
     }
   }
 
@@ -263,6 +282,18 @@ export class Revocation {
     if (this.#serials.has(certificate.serial)) return true;
     return this.#fingerprints.size > 0 &&
       hexFingerprints(certificate).some((one) => this.#fingerprints.has(one));
+  }
+
+  /**
+   * Returns why the ids of a token or joined worker are revoked, as a phrase that continues "its
+   * certificate"; undefined if they are not.
+   */
+  refusalOfId({ kind, id, token, issuer }: JoinedPeer): string | undefined {
+    const entry = [id, token, issuer].find((one) => this.entries.has(one));
+    if (entry !== undefined) return `is revoked (${entry})`;
+    // Otherwise a revoked worker could join again, under a new id.
+    const worker = kind === "token" ? this.#closedTokens.get(id) : undefined;
+    return worker && `is closed to new joins, because its worker ${worker} is revoked`;
   }
 
   /**

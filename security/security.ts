@@ -12,6 +12,7 @@ import { described } from "../internal/options/described.ts";
 import { checkOptions, type Validators } from "../runtime/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
+import { ROLE_FIELDS } from "./roles.ts";
 import { type TemporaryOptions, temporaryPems } from "./material/temporary_certificates.ts";
 
 export type { TemporaryOptions } from "./material/temporary_certificates.ts";
@@ -62,9 +63,23 @@ export type Security = Readonly<{
   tlsWorkerCert?: string;
   /** Private key of the worker. @default The key in the certificate's file */
   tlsWorkerKey?: string;
+  /** Certificate of the intermediate CA with which a scheduler signs for workers that join by token. */
+  tlsWorkerIssuerCert?: string;
+  /** Private key of that intermediate CA. */
+  tlsWorkerIssuerKey?: string;
+  /** Certificate of the CA whose join tokens a scheduler accepts. */
+  tlsTokenIssuerCert?: string;
+  /**
+   * The `identity` of the only certificate that is accepted as the scheduler's. A worker that joins takes it
+   * from its token.
+   */
+  tlsSchedulerIdentity?: string;
   /** Revocation lists of the CA, PEM or DER; the file can contain several. */
   tlsCrlFile?: string;
-  /** Certificates that are no longer trusted: SHA-256 fingerprints or serial numbers, hexadecimal. */
+  /**
+   * Certificates that are no longer trusted: SHA-256 fingerprints or serial numbers in hexadecimal, or the
+   * ids of joined workers, tokens or issuers.
+   */
   tlsRevoked?: readonly string[];
   /** Which certificates may play which role. @default Any certificate of the CA, any role, as in Dask */
   authorization?: Authorization;
@@ -140,17 +155,15 @@ const FIELDS: Readonly<Record<keyof Security, Kind>> = {
   tlsSchedulerKey: "string",
   tlsWorkerCert: "string",
   tlsWorkerKey: "string",
+  tlsWorkerIssuerCert: "string",
+  tlsWorkerIssuerKey: "string",
+  tlsTokenIssuerCert: "string",
+  tlsSchedulerIdentity: "string",
   tlsCrlFile: "string",
   tlsRevoked: "revoked",
   authorization: "authorization",
   extraConnArgs: "object",
 };
-
-const PAIRS = [
-  ["tlsClientCert", "tlsClientKey"],
-  ["tlsSchedulerCert", "tlsSchedulerKey"],
-  ["tlsWorkerCert", "tlsWorkerKey"],
-] as const;
 
 /**
  * Validates a user-supplied {@linkcode Security} record: all fields must be known, have the right type, and
@@ -254,7 +267,7 @@ function checkTogether(security: Security): void {
         '"requireEncryption" on',
     );
   }
-  for (const [cert, key] of PAIRS) {
+  for (const { cert, key } of Object.values(ROLE_FIELDS)) {
     if (security[key] !== undefined && security[cert] === undefined) {
       throw new ContradictionError(`"${key}" is given without "${cert}", the certificate that it belongs to`);
     }

@@ -1,6 +1,6 @@
 /** Types that describe a TLS session and the peer's certificate. */
 
-import type { Grant } from "../protocol/messages/types/access_grant.ts";
+import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
 
 /** Details of the certificate of a `tls://` connection's peer. */
 export interface PeerCertificate {
@@ -23,9 +23,11 @@ export interface PeerCertificate {
   readonly validTo?: string;
   /**
    * Role and rights of the certificate. Absent if `authorization` is not configured: then everything is
-   * allowed.
+   * allowed. A peer with `joined` always has one.
    */
   readonly grant?: Grant;
+  /** The ids of a join token, or of a worker that joined by one. Absent for other certificates. */
+  readonly joined?: JoinedPeer;
 }
 
 /** Details of a connection's TLS session. */

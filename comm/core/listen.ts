@@ -75,7 +75,9 @@ export async function listen(address: string, options: ListenOptions): Promise<L
 }
 
 function bind(parsed: ParsedAddress, options: ListenOptions): Promise<Listener> {
-  return listenForStreams(parsed, options, (stream, { limits, ended, refuse }) => {
+  // Tokens are accepted only for comms, where every request is checked against the peer's grant.
+  const listenTls: TlsTransport["listen"] = (tls) => nodeTls.listen({ ...tls, acceptsTokens: true });
+  return listenBy(listenTls, parsed, options, (stream, { limits, ended, refuse }) => {
     return acceptComm(stream, parsed.scheme, { ...options, limits }, ended, refuse);
   });
 }

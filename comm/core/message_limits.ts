@@ -44,7 +44,7 @@ export function messageLimitsFor(
 ): CommMessageLimits {
   const stream = { bytes: limits.messageBytes, frames: limits.messageFrames, values: limits.messageValues };
   if (!isAccepted) return { request: stream, stream };
-  if (grant?.role === "client" && grant.access === "observe") {
+  if (grant?.role === "join" || (grant?.role === "client" && grant.access === "observe")) {
     const least = atMost(stream, OBSERVER);
     return { request: least, stream: least };
   }

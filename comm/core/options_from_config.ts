@@ -14,7 +14,7 @@ import {
   requiresEncryption,
   type Security,
 } from "../../security/security.ts";
-import type { TlsRole } from "../../security/roles.ts";
+import { ROLE_FIELDS, type TlsRole } from "../../security/roles.ts";
 import { connectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { compressionFrom } from "./settings.ts";
@@ -23,13 +23,6 @@ const logger = getLogger("distributed.security");
 
 /** Minimum of `timeouts.tcp` in ms, so that a short delay does not make a peer count as dead. */
 const SILENCE_MIN_MS = 100;
-
-/** Pairs of `Security` fields: a certificate and its private key. */
-const PAIRS = [
-  ["tlsClientCert", "tlsClientKey"],
-  ["tlsSchedulerCert", "tlsSchedulerKey"],
-  ["tlsWorkerCert", "tlsWorkerKey"],
-] as const;
 
 /**
  * Loads the certificates of `role` and returns its connection options. Fields that `security` lacks come from
@@ -92,7 +85,7 @@ export function withConfigured(security: Security | undefined, config: Config): 
   if (security === undefined) return configured;
   const checked = checkSecurity(security);
   const others: Record<string, unknown> = { ...configured };
-  for (const [cert, key] of PAIRS) if (checked[cert] !== undefined) delete others[key];
+  for (const { cert, key } of Object.values(ROLE_FIELDS)) if (checked[cert] !== undefined) delete others[key];
   return checkSecurity({ ...others, ...checked });
 }
 

@@ -151,6 +151,8 @@ export const DEFAULTS: ConfigSection = {
         worker: { cert: null, key: null },
         client: { cert: null, key: null },
         // The remaining TLS settings are not Dask settings.
+        "worker-issuer": { cert: null, key: null },
+        "token-issuer": { cert: null, key: null },
         "crl-file": null,
         revoked: null,
         authorization: null,

@@ -12,6 +12,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Refusals } from "./refusals.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry_warnings.ts";
+import { isShortLived } from "../join_ids.ts";
 import { SecurityError } from "../material/errors.ts";
 import { digest, stamp } from "../material/file_changes.ts";
 import { asksForTls, type Security } from "../security.ts";
@@ -141,7 +142,7 @@ export class Credentials {
     const { certificate, trust, connections, role } = context;
     const now = Date.now();
     const check = (what: string, one: Certificate) => {
-      this.#expiry.check(() => `${what} "${certificateName(one)}"`, one, now);
+      if (!isShortLived(one)) this.#expiry.check(() => `${what} "${certificateName(one)}"`, one, now);
     };
     check(`The ${role}'s own certificate`, certificate);
     for (const ca of trust.cas) check("The certificate of the CA", ca);
@@ -166,6 +167,8 @@ export class Credentials {
     const { handshake, revoked, unauthorized, operation, ended, keptOut } = context.refusals;
     const peers = new Map<string, CertificateFacts>();
     for (const peer of context.connections.peers()) {
+      // A joined worker renews its certificate, but its connection goes on showing the first one.
+      if (isShortLived(peer)) continue;
       const facts = detailsOf(peer, now);
       peers.set(facts.fingerprint256, facts);
     }
@@ -183,9 +186,9 @@ export class Credentials {
     };
   }
 
-  /** Returns metrics for a worker's heartbeat; empty without TLS. */
+  /** Returns metrics for a worker's heartbeat; empty without TLS, and if the worker renews by itself. */
   metrics(): { readonly certificate_days_left?: number } {
-    if (this.#context === undefined) return {};
+    if (this.#context === undefined || isShortLived(this.#context.certificate)) return {};
     return { certificate_days_left: daysLeft(this.#context.certificate.validTo, Date.now()) };
   }
 

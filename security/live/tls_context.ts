@@ -13,8 +13,12 @@ import {
   unknownCipherWords,
 } from "../ciphers/ciphers.ts";
 import { SecurityError } from "../material/errors.ts";
-import { certificatesOf, isPemText, readPems, type Source } from "../material/pem.ts";
-import { pem } from "../x509/pem.ts";
+import type { Pair } from "../material/certificate_authority.ts";
+import { certificatePem, certificatesOf, isPemText, readPems, type Source } from "../material/pem.ts";
+import { idIn } from "../join_ids.ts";
+import type { SharedPolicy } from "../shared_policy.ts";
+import { type Issuers, loadIssuers } from "./load_issuers.ts";
+import { withPair, withPolicy } from "./overrides.ts";
 import { AuthorizationRules } from "../authorization.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import { digest } from "../material/file_changes.ts";
@@ -26,7 +30,7 @@ import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../handshake_policy.ts";
 import { PeerTrustPolicy } from "../peer_trust_policy.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
-import type { TlsRole } from "../roles.ts";
+import { forRole, ISSUER_FIELDS, ROLE_FIELDS, type TlsRole } from "../roles.ts";
 import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
 import { isRsa, keyBelongsTo, keyProblem, privateKeyOf } from "../material/keys.ts";
 
@@ -40,6 +44,8 @@ export interface TlsMaterial {
   readonly cert: string;
   /** Own private key, PEM. */
   readonly key: string;
+  /** The issuers of a scheduler that lets workers join. */
+  readonly issuers: Issuers | undefined;
 }
 
 /** The contents of a {@linkcode TlsContext} from one load or reload. */
@@ -75,12 +81,17 @@ export class TlsContext implements TlsContextOptions {
   readonly #onChange = new Set<() => void>();
   readonly #source: SecuritySource;
   #given: Security | undefined;
+  /** What the settings give, with `#pair`. */
+  #own: LoadedContext;
+  /** What is in force: `#own` with `#received`. */
   #loaded: LoadedContext;
+  #pair: Pair | undefined;
+  #received: SharedPolicy | undefined;
   #generation = 0;
 
   /** Created by {@linkcode loadTlsContext}. */
   constructor(loaded: LoadedContext, source: SecuritySource) {
-    this.#loaded = loaded;
+    this.#own = this.#loaded = loaded;
     this.#source = source;
   }
 
@@ -134,6 +145,11 @@ export class TlsContext implements TlsContextOptions {
     return this.#loaded.trust;
   }
 
+  /** Whether this is the context of a scheduler with the issuers that let workers join by token. */
+  get acceptsJoins(): boolean {
+    return this.#loaded.material.issuers !== undefined;
+  }
+
   /** Number of successful calls of {@linkcode TlsContext.reload}. */
   get generation(): number {
     return this.#generation;
@@ -168,20 +184,68 @@ export class TlsContext implements TlsContextOptions {
         } while a role runs: restart the process`,
       );
     }
-    if (this.trust.rules !== undefined && wanted.authorization === undefined) {
+    if (this.#own.trust.rules !== undefined && wanted.authorization === undefined) {
       throw new SecurityError(
         '"authorization" can\'t be removed while a role runs, because every certificate of the CA would get full rights: ' +
           "restart the process",
       );
     }
-    this.#loaded = await load(wanted, this.role, this.#source.files, this.#loaded);
+    // The certificate in the settings may have expired since it was replaced, and the CA since it was received.
+    const { cert, key } = ROLE_FIELDS[this.role];
+    const current = {
+      ...wanted,
+      ...this.#pair && { [cert]: this.#pair.cert, [key]: this.#pair.key },
+      ...this.#received?.ca !== undefined && { tlsCaFile: this.#received.ca },
+    };
+    const loaded = await load(current, this.role, this.#source.files, this.#own);
     this.#given = record;
     this.#generation++;
+    // The certificate may have been replaced again during the load.
+    this.#change(this.#pair === undefined ? loaded : withPair(loaded, this.#pair), this.#received);
+  }
+
+  /**
+   * Presents another certificate on new connections, also after reloads. Open connections stay.
+   *
+   * @param pair PEM text. The certificate is followed by its intermediates.
+   * @throws {SecurityError} If the pair can't be read, or does not belong together.
+   */
+  replaceCertificate(pair: Pair): void {
+    const own = withPair(this.#own, pair);
+    this.#pair = { cert: pair.cert, key: pair.key };
+    this.#change(own, this.#received);
+  }
+
+  /**
+   * Applies `policy` on top of the settings, also after reloads, in place of the policy that was received
+   * before. Closes the connections whose peer is no longer trusted.
+   *
+   * @throws {SecurityError} If the policy is invalid; then nothing changes.
+   */
+  receive(policy: SharedPolicy): void {
+    this.#change(this.#own, policy);
+  }
+
+  /** Returns the CAs, rules and revocations that are in force, for another role to `receive`. */
+  sharedPolicy(): SharedPolicy {
+    const { rules, revocation } = this.trust;
+    return {
+      ca: this.#loaded.material.ca.join(""),
+      revoked: [...revocation.entries],
+      crls: revocation.lists.map(({ raw }) => raw),
+      ...rules && { rules: rules.given },
+    };
+  }
+
+  #change(own: LoadedContext, received: SharedPolicy | undefined): void {
+    this.#loaded = received === undefined ? own : withPolicy(own, received);
+    this.#own = own;
+    this.#received = received;
     for (const changed of this.#onChange) changed();
     this.connections.recheck(this.trust, this.refusals);
   }
 
-  /** Calls `changed` after every reload, until the returned function is called. */
+  /** Calls `changed` after every reload, new certificate and received policy, until the returned function is called. */
   onChange(changed: () => void): () => void {
     this.#onChange.add(changed);
     return () => void this.#onChange.delete(changed);
@@ -192,17 +256,11 @@ export class TlsContext implements TlsContextOptions {
     return context.#loaded.material;
   }
 
-  /** Returns a record from which another thread can load the same context. It may contain a private key. */
+  /** Returns a record from which another thread can load the same context. It may contain the role's key. */
   static record(context: TlsContext): Security {
-    return context.#loaded.security;
+    return checkSecurity(forRole(context.#loaded.security, context.role));
   }
 }
-
-const FIELDS = {
-  client: { cert: "tlsClientCert", key: "tlsClientKey" },
-  scheduler: { cert: "tlsSchedulerCert", key: "tlsSchedulerKey" },
-  worker: { cert: "tlsWorkerCert", key: "tlsWorkerKey" },
-} as const;
 
 /** The OpenSSL command that error messages suggest for replacing an X.509 v1 certificate by a v3 one. */
 const MAKE_V3 = "openssl x509 -req -in ROLE.csr -CA ca.pem -CAkey ca-key.pem -days 365 -out ROLE.pem " +
@@ -237,7 +295,7 @@ async function load(
   before?: LoadedContext,
 ): Promise<LoadedContext> {
   const checked = checkSecurity(security);
-  const fields = FIELDS[role];
+  const fields = ROLE_FIELDS[role];
   const files = filesOf(checked, role);
   const digested = await digest([...files, ...sources]);
   const cas = await loadCa(required(checked, "tlsCaFile", role));
@@ -261,8 +319,12 @@ async function load(
         "file? Only this package's own encoding checks apply",
     );
   }
-  const trust = await loadTrust(checked, cas, given, before?.trust.revocation);
-  const refusals = refusalsOf(given, role, certFile.label, cas, trust);
+  const issuers = role === "scheduler" ? await loadIssuers(checked, cas) : undefined;
+  const trust = await loadTrust(checked, cas, given, issuers, before?.trust.revocation);
+  // A token is not from the cluster's CA, and only the scheduler can tell whether it is valid.
+  const refusals = idIn(own, "token") === undefined
+    ? refusalsOf(given, role, certFile.label, cas, trust)
+    : [];
   for (const refusal of refusals) logger.warning(refusal);
   const old = refusals.length > 0 ? stillAccepted(before, role, cas, trust) : undefined;
   if (old !== undefined) logger.warning(`The ${role} keeps its old certificate, which peers accept`);
@@ -284,19 +346,17 @@ async function load(
     ca: cas.map(certificatePem),
     cert: chain.map(certificatePem).join(""),
     key: old?.material.key ?? key,
+    issuers,
   };
   const kept = old && { [fields.cert]: material.cert, [fields.key]: material.key };
   return { security: { ...checked, ...kept }, options: settings, material, trust, files, digest: digested };
 }
 
-function certificatePem({ raw }: Certificate): string {
-  return pem("CERTIFICATE", raw);
-}
-
 /** Returns the values in `security` that are file paths, as opposed to PEM text. */
 function filesOf(security: Security, role: TlsRole): string[] {
-  const { cert, key } = FIELDS[role];
-  return (["tlsCaFile", cert, key, "tlsCrlFile"] as const).flatMap((field) => {
+  const { cert, key } = ROLE_FIELDS[role];
+  const issuers = role === "scheduler" ? ISSUER_FIELDS : [];
+  return (["tlsCaFile", cert, key, "tlsCrlFile", ...issuers] as const).flatMap((field) => {
     const value = security[field];
     return value === undefined || isPemText(value) ? [] : [value];
   });
@@ -311,6 +371,7 @@ async function loadTrust(
   security: Security,
   cas: readonly Certificate[],
   chain: readonly Certificate[],
+  issuers: Issuers | undefined,
   held: Revocation | undefined,
 ): Promise<PeerTrustPolicy> {
   const { tlsCrlFile, tlsRevoked = [], authorization } = security;
@@ -320,6 +381,7 @@ async function loadTrust(
     cas,
     new Revocation(lists, tlsRevoked),
     authorization === undefined ? undefined : new AuthorizationRules(authorization),
+    { tokenIssuer: issuers?.token, schedulerIdentity: security.tlsSchedulerIdentity },
   );
 }
 
@@ -329,7 +391,7 @@ function required(security: Security, field: keyof Security, role: TlsRole): str
   const given = Object.keys(security).filter((name) => name !== "requireEncryption");
   throw new SecurityError(
     `Security for a ${role} has no "${field}"${asksForTls(security) ? `, only ${given.join(", ")}` : ""}: ` +
-      `a ${role} needs "tlsCaFile" and "${FIELDS[role].cert}"`,
+      `a ${role} needs "tlsCaFile" and "${ROLE_FIELDS[role].cert}"`,
   );
 }
 

@@ -9,6 +9,7 @@
 
 import type { TlsInfo } from "../tls_session_info.ts";
 import { grantText } from "../../protocol/messages/types/access_grant.ts";
+import { joinedIdentity } from "../join_ids.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";
@@ -26,10 +27,17 @@ export interface AdmittedPeer {
   readonly chain: readonly Certificate[];
 }
 
+/** What one end of a connection requires of the peer, or allows it. */
+export interface PeerTerms {
+  /** The role that a dialled peer must have. Default: scheduler or worker. */
+  readonly expect?: "scheduler" | "worker" | undefined;
+  /** Whether a listener trusts its context's token issuer. @default {false} */
+  readonly acceptsTokens?: boolean | undefined;
+}
+
 /**
  * Checks a peer's certificates, and returns its rights.
  *
- * @param expect The role that a dialled peer must have.
  * @throws {TlsRefusedError} If the peer is refused; the refusal is always final.
  */
 export function admit(
@@ -37,14 +45,14 @@ export function admit(
   shown: PresentedCertificates,
   context: TlsContext,
   peer: TlsPeer,
-  expect: "scheduler" | "worker" | undefined,
+  { expect, acceptsTokens = false }: PeerTerms,
 ): AdmittedPeer {
   const chain = readChain(shown, peer);
-  const { cas } = context.trust;
+  const cas = context.trust.anchors(acceptsTokens);
   checkEncoding(chain, context, peer);
   const now = new Date();
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
-  const verdict = context.trust.admit(chain, { now, purpose });
+  const verdict = context.trust.admit(chain, { now, purpose }, acceptsTokens);
   if ("kind" in verdict) {
     const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
     throw policyRefusal(
@@ -55,18 +63,28 @@ export function admit(
       },
     );
   }
-  const { grant } = verdict;
-  if (grant === undefined) return { tls, chain };
-  const fits = expect === undefined ? grant.role !== "client" : grant.role === expect;
-  if (peer.way === "dial" && !fits) {
+  const { grant, joined } = verdict;
+  const { name } = tls.peer;
+  const isServer = grant?.role === "scheduler" || grant?.role === "worker";
+  if (
+    peer.way === "dial" && grant !== undefined && !(expect === undefined ? isServer : grant.role === expect)
+  ) {
     throw policyRefusal(
       peer,
-      `by "authorization" its certificate "${tls.peer.name}" is ${grantText(grant)}, and ` +
+      `by ${joined === undefined ? '"authorization"' : "its issuer"} its certificate "${name}" is ${
+        grantText(grant)
+      }, and ` +
         (expect === undefined ? "a scheduler or worker was expected" : `a ${expect} was expected`),
       { kind: "unauthorized" },
     );
   }
-  return { tls: { ...tls, peer: { ...tls.peer, grant } }, chain };
+  const impostor = expect === "scheduler"
+    ? context.trust.refusalAsScheduler(tls.peer.identity, name)
+    : undefined;
+  if (impostor !== undefined) throw policyRefusal(peer, impostor.reason, { kind: impostor.kind });
+  if (grant === undefined) return { tls, chain };
+  const ids = joined && { joined, identity: joinedIdentity(joined) };
+  return { tls: { ...tls, peer: { ...tls.peer, grant, ...ids } }, chain };
 }
 
 /**

@@ -20,7 +20,7 @@ import type { Certificate } from "../x509/certificate.ts";
 import { extensionList } from "../x509/extensions.ts";
 
 /** Milliseconds by which new certificates are backdated, because other machines' clocks may be behind. */
-const CLOCK_SKEW_MS = 5 * 60_000;
+export const CLOCK_SKEW_MS: number = 5 * 60_000;
 const DAY_MS = 86_400_000;
 /** A new CA is valid this many times as long as the certificates that it issues at its creation. */
 export const CA_LIFETIMES = 10;
@@ -89,8 +89,7 @@ export class CertificateAuthority {
    * @throws {SecurityError} If the certificate or key is unusable.
    */
   static async load(cert: string, key: string, days: number): Promise<CertificateAuthority> {
-    const caKey = privateKeyOf(sourceOf("The CA's key file", key));
-    const certificate = readCa(cert, caKey);
+    const { certificate, issuer } = await loadSigner({ cert, key });
     const now = Date.now();
     const last = certificate.validTo.getTime() - DAY_MS;
     if (last <= now) {
@@ -101,11 +100,6 @@ export class CertificateAuthority {
           : `The CA expires on ${end}, too soon to sign another certificate: make a new CA`,
       );
     }
-    const issuer: Issuer = {
-      name: subjectOf(certificate),
-      keys: await caKeys(certificate, caKey),
-      keyId: await caKeyId(certificate),
-    };
     const validFrom = new Date(Math.max(now - CLOCK_SKEW_MS, certificate.validFrom.getTime()));
     const validTo = new Date(Math.min(now + days * DAY_MS, last));
     return new CertificateAuthority(pem("CERTIFICATE", certificate.raw), issuer, validFrom, validTo);
@@ -132,6 +126,26 @@ export class CertificateAuthority {
     });
     return { cert, key: await keyPem(keys) };
   }
+}
+
+/** An existing CA that is ready to sign. */
+export interface Signer {
+  /** The CA's certificate. */
+  readonly certificate: Certificate;
+  /** Its name and keys, as `makeCertificate` takes them. */
+  readonly issuer: Issuer;
+}
+
+/**
+ * Imports the certificate and the EC P-256 key of a CA.
+ *
+ * @throws {SecurityError} If the certificate or key is unusable.
+ */
+export async function loadSigner({ cert, key }: Pair): Promise<Signer> {
+  const caKey = privateKeyOf(sourceOf("The CA's key file", key));
+  const certificate = readCa(cert, caKey);
+  const keys = await caKeys(certificate, caKey);
+  return { certificate, issuer: { name: subjectOf(certificate), keys, keyId: await caKeyId(certificate) } };
 }
 
 /** Returns the CA certificate that matches `key`. During a CA rotation, the file holds two certificates. */

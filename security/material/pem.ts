@@ -8,7 +8,7 @@ import { systemFaultOf } from "../../internal/system_errors.ts";
 import { decodeTextFile, readUserFile } from "../../internal/user_files.ts";
 import { type Certificate, parseCertificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
-import { BEGIN, type PemBlock, readPem } from "../x509/pem.ts";
+import { BEGIN, pem, type PemBlock, readPem } from "../x509/pem.ts";
 import { readTrustSettings } from "../x509/trust_settings.ts";
 import { SecurityError } from "./errors.ts";
 
@@ -60,6 +60,11 @@ export async function readPems(option: string, value: string): Promise<Source> {
     return sourceOf(label, textOf(label, bytes));
   }
   return sourceOf(`"${option}" (PEM text)`, value);
+}
+
+/** Returns the PEM text of a certificate. */
+export function certificatePem({ raw }: Certificate): string {
+  return pem("CERTIFICATE", raw);
 }
 
 /** Decodes the file that `label` names. Throws a {@linkcode SecurityError} if it is not text. */

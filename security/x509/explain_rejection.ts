@@ -4,7 +4,15 @@
  * decides whether a peer is accepted. Does no I/O.
  */
 
-import { issuerFault, leafFault, nameConstraintsFault, type Purpose, rootFault } from "./path_validation.ts";
+import {
+  countedCas,
+  isSelfIssued,
+  issuerFault,
+  leafFault,
+  nameConstraintsFault,
+  type Purpose,
+  rootFault,
+} from "./path_validation.ts";
 import { isSignedBy, isUncheckable, signatureName } from "./signatures.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
 
@@ -34,7 +42,7 @@ export function diagnose(
   if (leaf === undefined) return undefined;
   // A self-signed certificate usually also has CA:TRUE, which `openssl req -x509` sets. Do not report CA:TRUE
   // as the problem in that case, because "self-signed" is the more helpful diagnosis.
-  const isTrusted = cas.some((ca) => isSame(ca, leaf)) || nameText(leaf.subject) === nameText(leaf.issuer);
+  const isTrusted = cas.some((ca) => isSame(ca, leaf)) || isSelfIssued(leaf);
   const what = leafFault(leaf, isTrusted, {}) ?? issuerChainFault(leaf, sent, cas, now, purpose) ??
     leafFault(leaf, isTrusted, { now, purpose });
   return what === undefined ? undefined : `certificate "${certificateName(leaf)}" ${what}`;
@@ -56,6 +64,7 @@ function issuerChainFault(
     const subject = at === leaf ? "" : `has "${certificateName(at)}" above it, which `;
     const why = (words: string): string => `${subject}${words}`;
     const issuer = nameText(at.issuer);
+    const counted = countedCas([...below, at]);
     const roots = cas.filter((ca) => nameText(ca.subject) === issuer);
     if (cas.some((ca) => isSame(ca, at))) return signatureFault([...below, at]);
     if (signatures > MOST_SIGNATURES) {
@@ -64,7 +73,7 @@ function issuerChainFault(
     signatures += roots.length;
     const signers = roots.filter((root) => isSignedBy(at.raw, root));
     if (signers.length > 0) {
-      const faults = signers.map((root) => rootFault(root, below.length, { now, purpose }));
+      const faults = signers.map((root) => rootFault(root, counted, { now, purpose }));
       const [fault] = faults;
       if (fault !== undefined && !faults.includes(undefined)) {
         return why(`is signed by "${issuer}" of "tlsCaFile", which ${fault}`);
@@ -84,9 +93,11 @@ function issuerChainFault(
     const next = between.find((one) =>
       !below.includes(one) && one !== at && nameText(one.subject) === issuer
     );
-    const isRoot = next !== undefined && nameText(next.issuer) === issuer;
+    // A certificate with its issuer's name is a root, unless a trusted CA has signed it.
+    const isRoot = next !== undefined && isSelfIssued(next) &&
+      !roots.some((root) => isSignedBy(next.raw, root));
     if (next === undefined || isRoot) return why(withoutIssuer(at, issuer, roots.length > 0, isRoot));
-    const wrong = issuerFault(next, below.length, { now, purpose });
+    const wrong = issuerFault(next, counted, { now, purpose });
     if (wrong !== undefined) return why(`is signed by "${issuer}", which ${wrong}`);
     below.push(at);
     at = next;

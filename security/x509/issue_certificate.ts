@@ -22,8 +22,8 @@ export interface Issuer {
 
 /** Contents of a certificate. */
 export interface CertificateContent {
-  /** Attributes of the subject's name. */
-  readonly subject: readonly (readonly [type: string, value: string])[];
+  /** The subject's name, in the same forms as an issuer's. */
+  readonly subject: Issuer["name"];
   /** The subject's public key. */
   readonly publicKey: CryptoKey;
   /** The signer; for a self-signed certificate, the subject itself. */
@@ -48,7 +48,8 @@ export interface CertificateContent {
   readonly usages?: readonly ("serverAuth" | "clientAuth")[];
 }
 
-const ECDSA = { name: "ECDSA", namedCurve: "P-256" } as const;
+/** The Web Crypto algorithm of all keys that this module creates. */
+export const ECDSA = { name: "ECDSA", namedCurve: "P-256" } as const;
 
 /** ECDSA with SHA-256, the only signature algorithm that this module uses. */
 export const SIGNATURE_ALGORITHM: Uint8Array = der(Tag.sequence, derOid("1.2.840.10045.4.3.2"));

@@ -61,7 +61,7 @@ function search(
 ): readonly Certificate[] | undefined {
   const last = path.at(-1);
   if (last === undefined || path.length > LONGEST_PATH) return undefined;
-  const below = path.length - 1;
+  const below = countedCas(path);
   for (const root of cas) {
     if (rootFault(root, below, demands) !== undefined || !issued(root, last)) continue;
     const whole = [...path, root];
@@ -74,6 +74,19 @@ function search(
     if (found !== undefined) return found;
   }
   return undefined;
+}
+
+/** Whether a certificate has its issuer's name. It may have another key, as when a CA changes its key. */
+export function isSelfIssued({ subject, issuer }: Certificate): boolean {
+  return nameText(subject) === nameText(issuer);
+}
+
+/**
+ * Returns how many intermediates of `path`, which begins with the leaf, count against the path length of the
+ * CAs above. Self-issued ones don't (RFC 5280, 6.1.4).
+ */
+export function countedCas(path: readonly Certificate[]): number {
+  return path.slice(1).filter((one) => !isSelfIssued(one)).length;
 }
 
 function issued(issuer: Certificate, certificate: Certificate): boolean {

@@ -115,7 +115,7 @@ class NodeListener implements TlsListener {
     this.#options = options;
     this.#isUnauthenticated = isUnauthenticated;
     this.#tls = createServer({
-      ...tlsOptions(options.context),
+      ...tlsOptions(options.context, options),
       requestCert: !isUnauthenticated,
       handshakeTimeout: options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
     });
@@ -133,7 +133,9 @@ class NodeListener implements TlsListener {
     checkServerInternals(this.#gate);
     this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, LISTEN_BACKLOG));
     const { context } = this.#options;
-    this.#unsubscribe = context.onChange(() => this.#tls.setSecureContext(tlsOptions(context)));
+    this.#unsubscribe = context.onChange(() =>
+      this.#tls.setSecureContext(tlsOptions(context, this.#options))
+    );
   }
 
   get addr(): SocketAddress {
@@ -185,7 +187,7 @@ class NodeListener implements TlsListener {
     const make = (): NodeStream =>
       this.#isUnauthenticated
         ? unauthenticatedStream(socket, receiveBuffer, context, peer)
-        : authenticatedStream(socket, receiveBuffer, context, peer, undefined);
+        : authenticatedStream(socket, receiveBuffer, context, peer, this.#options);
     let stream: NodeStream;
     try {
       stream = handshake === undefined ? make() : handshake.cost.spend(make);
@@ -230,7 +232,8 @@ class NodeListener implements TlsListener {
    */
   #reason(error: Error, refused: Error | undefined, handshake: Handshake | undefined, peer: TlsPeer): Error {
     if (refused !== undefined) {
-      return diagnosedRefusal(handshake?.shown, refused, this.#options.context, peer) ?? refused;
+      return diagnosedRefusal(handshake?.shown, refused, this.#options.context, peer, this.#options) ??
+        refused;
     }
     return handshake?.isKeyWrong(error) === true ? wrongKey(peer, error) : error;
   }

@@ -120,7 +120,7 @@ async function dialAddress(
   socket.on("close", closed);
   socket.once("secureConnect", () => {
     try {
-      const stream = authenticatedStream(socket, receiveBuffer, context, peer, options.expect);
+      const stream = authenticatedStream(socket, receiveBuffer, context, peer, { expect: options.expect });
       socket.off("error", failed);
       socket.off("close", closed);
       resolve(stream);

@@ -11,9 +11,10 @@ import { Buffer } from "node:buffer";
 import type { ConnectionOptions, TlsOptions, TLSSocket } from "node:tls";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { DENO_SUITES } from "../../../security/ciphers/ciphers.ts";
-import { admit } from "../../../security/live/verify_peer.ts";
+import { admit, type PeerTerms } from "../../../security/live/verify_peer.ts";
 import { TlsContext } from "../../../security/live/tls_context.ts";
 import type { TlsInfo } from "../../../security/tls_session_info.ts";
+import { certificatePem } from "../../../security/material/pem.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
@@ -28,7 +29,6 @@ import type { ReceiveBuffer } from "./receive_buffer.ts";
 import { checkSocketInternals } from "./missing_api_warning.ts";
 import { field, presentedCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
-import type { TlsDialOptions } from "./tls_transport.ts";
 
 /**
  * Maximum size in bytes of a refused certificate chain that is analysed to explain the refusal. An ordinary
@@ -38,10 +38,13 @@ import type { TlsDialOptions } from "./tls_transport.ts";
 const DIAGNOSED_BYTES = 16 * 1024;
 
 /** Returns the `node:tls` options that dialling and listening share. */
-export function tlsOptions(context: TlsContext): ConnectionOptions & TlsOptions {
-  const { ca, cert, key } = TlsContext.material(context);
+export function tlsOptions(
+  context: TlsContext,
+  { acceptsTokens = false }: PeerTerms = {},
+): ConnectionOptions & TlsOptions {
+  const { ca, cert, key, issuers } = TlsContext.material(context);
   return {
-    ca: [...ca],
+    ca: acceptsTokens && issuers !== undefined ? [...ca, certificatePem(issuers.token)] : [...ca],
     cert,
     key,
     minVersion: `TLSv${context.minVersion}`,
@@ -90,13 +93,13 @@ export function authenticatedStream(
   receiveBuffer: ReceiveBuffer,
   context: TlsContext,
   peer: TlsPeer,
-  expect: TlsDialOptions["expect"],
+  terms: PeerTerms,
 ): NodeStream {
   if (runtime.name !== "Deno") checkCompleted(socket, peer);
   const shown = presentedBy(socket, context);
   checkSocketInternals(socket, shown, peer.way === "accept");
   const checked = checkedSession(socket, shown, context, peer);
-  const { tls, chain } = admit(checked, shown, context, peer, expect);
+  const { tls, chain } = admit(checked, shown, context, peer, terms);
   const stream = streamOf(socket, receiveBuffer, context, tls, peer);
   const forget = context.connections.add({
     peer,
@@ -168,8 +171,9 @@ export function presentedBy(
 export function diagnosedRefusal(
   shown: PresentedCertificates | undefined,
   cause: Error,
-  { trust: { cas } }: TlsContext,
+  { trust }: TlsContext,
   peer: TlsPeer,
+  { acceptsTokens = false }: PeerTerms = {},
 ): Error | undefined {
   if (shown === undefined) return undefined;
   const bytes = presentedBytes(shown);
@@ -186,7 +190,12 @@ export function diagnosedRefusal(
   } catch {
     return undefined; // keep the TLS layer's original error
   }
-  const why = diagnose(chain, cas, new Date(), peer.way === "dial" ? "server" : "client");
+  const why = diagnose(
+    chain,
+    trust.anchors(acceptsTokens),
+    new Date(),
+    peer.way === "dial" ? "server" : "client",
+  );
   const [leaf] = chain;
   if (why !== undefined) return policyRefusal(peer, `its ${withIntermediatesHint(why, shown)}`, { cause });
   return leaf === undefined

@@ -32,6 +32,8 @@ export interface TlsListenOptions {
   readonly port: number;
   /** Certificate of this end, and CAs that it trusts. */
   readonly context: TlsContext;
+  /** Whether join tokens may connect, if `context` has a token issuer. @default {false} */
+  readonly acceptsTokens?: boolean | undefined;
   /** Time a peer has for the TLS handshake, in milliseconds. @default {10_000} */
   readonly handshakeTimeoutMs?: number | undefined;
   /**

@@ -4,7 +4,7 @@
  */
 
 import type { Address, Key, WorkerStatus } from "../types/field_validators.ts";
-import type { Grant } from "../types/access_grant.ts";
+import type { Grant, JoinedPeer } from "../types/access_grant.ts";
 
 /** Versions of the host and of packages; the maps can be empty. */
 export interface Versions {
@@ -254,6 +254,7 @@ export interface ConnectionInfo {
       readonly serial?: string;
       readonly validTo?: string;
       readonly grant?: Grant;
+      readonly joined?: JoinedPeer;
     };
   };
 }

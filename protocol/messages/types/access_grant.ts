@@ -8,10 +8,24 @@ export type ClientAccess = "observe" | "submit" | "administer";
 
 /** Role and rights that a peer's certificate gives it. */
 export interface Grant {
-  /** Role that the peer may play. */
-  readonly role: "client" | "scheduler" | "worker";
+  /** Role that the peer may play. A token has the role `join`, which may only request a certificate. */
+  readonly role: "client" | "scheduler" | "worker" | "join";
   /** What a client may do; ignored for other roles. */
   readonly access: ClientAccess;
+}
+
+/** A peer whose certificate is a join token, or was signed for one. */
+export interface JoinedPeer {
+  /** Whose certificate it is: a token's, a joined worker's, or that of such a worker's tasks (`client`). */
+  readonly kind: "token" | "worker" | "client";
+  /** Id of the token (`token-T`) or the worker (`worker-T-W`). */
+  readonly id: string;
+  /** Id of the token, or of the token by which the worker joined. */
+  readonly token: string;
+  /** Id of the issuers, `issuer-I`. */
+  readonly issuer: string;
+  /** Whether the token lets tasks call actors and submit tasks. */
+  readonly allowSubmit: boolean;
 }
 
 const LEVELS: Readonly<Record<ClientAccess, number>> = { observe: 0, submit: 1, administer: 2 };
@@ -28,5 +42,6 @@ export function covers(now: Grant, before: Grant): boolean {
 
 /** Describes a grant for messages, such as `a client that may observe`. */
 export function grantText({ role, access }: Grant): string {
+  if (role === "join") return "a join token";
   return role === "client" ? `a client that may ${access}` : `a ${role}`;
 }

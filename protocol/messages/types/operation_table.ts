@@ -34,7 +34,9 @@ export const ADMINISTER: Access = { client: "administer" };
 export const WORKERS: Access = { roles: ["worker"] };
 /** Only the scheduler. */
 export const THE_SCHEDULER: Access = { roles: ["scheduler"] };
-/** All authorized peers. */
+/** Only join tokens. */
+export const TOKENS: Access = { roles: ["join"] };
+/** All authorized peers, except join tokens. */
 export const EVERYBODY: Access = { client: "observe", roles: ["scheduler", "worker"] };
 
 /** Whether a peer with this grant has `access`. */
@@ -45,9 +47,11 @@ export function mayUse({ client, roles }: Access, grant: Grant): boolean {
 
 /** Explains a refusal: the access that the certificate `name` has, and the access that is needed. */
 export function whyDenied({ client, roles = [] }: Access, name: string, grant: Grant): string {
-  const needed = roles.map((role) => `a ${role}`);
+  const needed = roles.map((role) => grantText({ role, access: "submit" }));
   if (client !== undefined) needed.unshift(grantText({ role: "client", access: client }));
-  return `by "authorization" the certificate "${name}" is ${grantText(grant)}, ` +
+  return `${grant.role === "join" ? "" : 'by "authorization" '}the certificate "${name}" is ${
+    grantText(grant)
+  }, ` +
     `and this needs ${needed.join(", or ")}`;
 }
 

@@ -1,0 +1,121 @@
+/**
+ * The ids of tokens, joined workers and their issuers, and how certificates carry them. Does no I/O.
+ *
+ * An id is a URI among the alternative names, `urn:dask:KIND:ID`. In an issuer's certificate it is a marker,
+ * which the holder of that issuer's key can't remove. It limits every certificate below to the kinds that
+ * this issuer may sign, whatever other names they have.
+ */
+
+import { toHex } from "../internal/bytes.ts";
+import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
+import type { Certificate } from "./x509/certificate.ts";
+
+/** What a certificate with an id is for. */
+export type JoinCertificateKind = JoinedPeer["kind"] | "worker-issuer" | "token-issuer";
+
+/** The kind of id that each kind of certificate has. */
+const ID_KINDS = {
+  token: "token",
+  worker: "worker",
+  client: "worker",
+  "worker-issuer": "issuer",
+  "token-issuer": "issuer",
+} as const;
+
+const ID = /^(?:(token|issuer)|(worker)-[0-9a-f]{12})-[0-9a-f]{12}$/;
+const PREFIX = "urn:dask:";
+/** The URI of a token or worker whose tasks may act as clients. */
+const ALLOW_SUBMIT = `${PREFIX}allow-submit`;
+
+/** The rights of each kind of peer. They apply with and without authorization rules. */
+export const JOINED_GRANTS: Readonly<Record<JoinedPeer["kind"], Grant>> = {
+  token: { role: "join", access: "observe" },
+  worker: { role: "worker", access: "submit" },
+  client: { role: "client", access: "submit" },
+};
+
+/** Returns what `text` is the id of: `token-T`, `worker-T-W` or `issuer-I`. Undefined if it is no id. */
+export function joinIdKind(text: string): "token" | "worker" | "issuer" | undefined {
+  const [, other, worker] = ID.exec(text) ?? [];
+  return (other ?? worker) as "token" | "worker" | "issuer" | undefined;
+}
+
+/** Returns the id of the token by which a worker joined. */
+export function tokenIdOf(workerId: string): string {
+  return `token-${workerId.split("-")[1]}`;
+}
+
+/** Returns a random id. */
+export function newJoinId(kind: "token" | "issuer"): string {
+  return `${kind}-${randomPart()}`;
+}
+
+/** Returns a random id for a worker that joins by the token `tokenId`. */
+export function newWorkerId(tokenId: string): string {
+  return `worker-${tokenId.split("-")[1]}-${randomPart()}`;
+}
+
+function randomPart(): string {
+  return toHex(crypto.getRandomValues(new Uint8Array(6)));
+}
+
+/** Returns the alternative names that give a certificate an id. */
+export function joinUris(kind: JoinCertificateKind, id: string, allowSubmit: boolean = false): string[] {
+  return [`${PREFIX}${kind}:${id}`, ...allowSubmit ? [ALLOW_SUBMIT] : []];
+}
+
+/** Returns the id that a certificate claims to have as a `kind`; undefined if it has none. */
+export function idIn(certificate: Certificate, kind: JoinCertificateKind): string | undefined {
+  const start = `${PREFIX}${kind}:`;
+  const id = certificate.extensions.uris.find((uri) => uri.startsWith(start))?.slice(start.length);
+  return id !== undefined && joinIdKind(id) === ID_KINDS[kind] ? id : undefined;
+}
+
+/** Whether a token's or a worker's certificate claims that tasks may act as clients. */
+export function allowsSubmit(certificate: Certificate): boolean {
+  return certificate.extensions.uris.includes(ALLOW_SUBMIT);
+}
+
+/** Whether a certificate claims to be a token's or a joined worker's. Nobody renews those by hand. */
+export function isShortLived(certificate: Certificate): boolean {
+  return (["token", "worker", "client"] as const).some((kind) => idIn(certificate, kind) !== undefined);
+}
+
+/** Whether a certificate has the marker of a worker issuer or a token issuer. */
+export function isJoinIssuer(certificate: Certificate): boolean {
+  return (idIn(certificate, "worker-issuer") ?? idIn(certificate, "token-issuer")) !== undefined;
+}
+
+/**
+ * Returns who owns a certificate that an issuer has signed. Returns undefined for an ordinary certificate,
+ * and for one that has no id of a kind that its issuer may sign.
+ *
+ * @param path Certificates, each followed by its issuer. It must be validated if it is a peer's.
+ */
+export function joinedOf(path: readonly Certificate[]): JoinedPeer | undefined {
+  const [leaf, above] = path;
+  // The topmost marker counts, because an issuer's key could sign another CA with any marker.
+  if (leaf === undefined || above === undefined || path.findLastIndex(isJoinIssuer) !== 1) return undefined;
+  const ofTokens = idIn(above, "token-issuer");
+  const issuer = ofTokens ?? idIn(above, "worker-issuer");
+  for (const kind of ofTokens === undefined ? ["worker", "client"] as const : ["token"] as const) {
+    const id = idIn(leaf, kind);
+    if (id === undefined || issuer === undefined) continue;
+    return {
+      kind,
+      id,
+      token: kind === "token" ? id : tokenIdOf(id),
+      issuer,
+      allowSubmit: allowsSubmit(leaf),
+    };
+  }
+  return undefined;
+}
+
+/**
+ * Returns the `identity` of a token or joined worker. It ignores the certificate's other names, and can't
+ * equal the hash that is the identity of an ordinary certificate.
+ */
+export function joinedIdentity({ issuer, kind, id }: JoinedPeer): string {
+  return `${issuer}/${kind}/${id}`;
+}
