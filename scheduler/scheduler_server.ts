@@ -41,7 +41,8 @@ import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
-import { isOwnNanny } from "./streams/authorization.ts";
+import { Relay } from "./relay/relay.ts";
+import { checkSpeaksFor, isOwnNanny } from "./streams/authorization.ts";
 import { FanOutRequests } from "./handlers/fan_out_requests.ts";
 import { announceAddress, logEvent } from "./streams/event_log.ts";
 import { Gatherer } from "./handlers/gatherer.ts";
@@ -117,6 +118,7 @@ export class SchedulerServer {
   readonly #peers = new PeerRegistry();
   readonly #machines = new WorkerMachines();
   readonly #server: Server;
+  readonly #relay: Relay;
   readonly #pool: ConnectionPool;
   /** Aborted when the scheduler starts to close. */
   readonly #stopping = new AbortController();
@@ -168,7 +170,16 @@ export class SchedulerServer {
     });
     this.#state = machine.view;
     this.#credentials = new Credentials(commOptions.context);
-    this.#pool = new ConnectionPool({ ...commOptions, expect: "worker", platform });
+    const relay = this.#relay = new Relay({
+      workers: this.#state.workers,
+      commOptions,
+      platform,
+      blockedHandlers: settings.blockedHandlers,
+      checkSpeaksFor: (comm, address, identity) =>
+        checkSpeaksFor(comm, "open_tunnel", address, { identity }, this.#credentials.refusals),
+    });
+    const withRelay = { ...platform, network: relay.network };
+    this.#pool = new ConnectionPool({ ...commOptions, expect: "worker", platform: withRelay });
     this.#driver = new Driver({
       state: machine,
       clock,
@@ -229,7 +240,7 @@ export class SchedulerServer {
     });
     fanOut.plugins.restore(facts.of("plugin"));
     const { refusals } = this.#credentials;
-    const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals };
+    const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay };
     const streams = new Streams({
       ...shared,
       machines: this.#machines,
@@ -553,12 +564,14 @@ export class SchedulerServer {
       }
       this.#machines.remove(event.worker);
       this.#pool.remove(event.worker);
+      this.#relay.remove(event.worker);
       this.#gatherer.forget(event.worker);
     } else if (event.event === "worker-silent") {
       const { worker, nanny } = event;
       const peer = this.#peers.workers.get(worker);
       peer?.stream.abort();
-      if (nanny !== null && isOwnNanny(nanny, worker, peer?.comm)) void replaceSilent(this.#pool, nanny);
+      const isOwn = nanny !== null && isOwnNanny(this.#relay.originOf(nanny), worker, peer?.comm);
+      if (isOwn) void replaceSilent(this.#pool, nanny);
     } else if (event.event === "job-program-assigned") {
       this.#jobAccess.allow(event.job, event.access);
     } else if (event.event === "job-program-ended") {

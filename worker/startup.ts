@@ -6,14 +6,16 @@
 import { systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
 import { commSettings } from "../comm/core/options_from_config.ts";
+import { newRelayedAddress } from "../comm/relay/relayed_address.ts";
+import { Tunnel } from "../comm/relay/tunnel.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
-import { Deadline } from "../internal/async/deadline.ts";
+import { Deadline, orAborted } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { defaultHeapLimit } from "../runtime/memory/policy.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
-import type { Key } from "../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
@@ -31,12 +33,14 @@ import { heapMibOf } from "./executor/task_settings.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
 import { checkAddresses, contactOf, defaultHost, listenForPeers } from "./registration/addresses.ts";
+import { RelayOffered } from "./registration/scheduler_stream.ts";
 import { type WorkerParts, WorkerShell } from "./worker_shell.ts";
 
 const logger = getLogger("distributed.worker");
 
 /**
- * Starts a worker, and registers it with the scheduler at `address`.
+ * Starts a worker, and registers it with the scheduler at `address`. If the scheduler can't dial it, it
+ * starts again with a relayed address, because its threads and its state machine know the address.
  *
  * @throws {CommAuthError} If one side rejects the other's certificate.
  * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
@@ -47,6 +51,27 @@ export async function startWorkerShell(
   options: WorkerOptions,
   credentials: WorkerCredentials,
   parts: WorkerParts = {},
+): Promise<WorkerShell> {
+  try {
+    return await start(address, options, credentials, parts);
+  } catch (offer) {
+    if (!(offer instanceof RelayOffered)) throw offer;
+    logger.warning(
+      `The scheduler can't reach this worker at "${offer.address}", so its data goes through the ` +
+        "scheduler, which is slower. For direct transfers, open a port (--worker-port), or give an address " +
+        `that leads here (--host, --contact-address). The scheduler says: ${offer.message}`,
+    );
+    return await start(address, options, credentials, parts, offer.address);
+  }
+}
+
+/** @param unreachable The address that the scheduler could not dial, if the worker is to be relayed. */
+async function start(
+  address: string | undefined,
+  options: WorkerOptions,
+  credentials: WorkerCredentials,
+  parts: WorkerParts,
+  unreachable?: Address,
 ): Promise<WorkerShell> {
   const { platform = systemPlatform } = parts;
   const config = configOf(options.config);
@@ -94,9 +119,19 @@ export async function startWorkerShell(
       access: accessGuard({ role: "worker", context: commOptions.context }),
     }),
   );
-  const host = await defaultHost(comm, addresses, search.signal);
-  const listener = await listenForPeers(server, comm, addresses, host);
-  const contact = await contactOf(listener, options, platform.clock);
+  const tunnel = unreachable && stack.use(
+    new Tunnel({
+      own: newRelayedAddress(unreachable, comm.peerAddress, platform.ids),
+      scheduler: () => comm.peerAddress,
+      server,
+      commOptions,
+      platform,
+    }),
+  );
+  if (tunnel !== undefined) await orAborted(tunnel.opened, search.signal);
+  const listener = tunnel ??
+    await listenForPeers(server, comm, addresses, await defaultHost(comm, addresses, search.signal));
+  const contact = tunnel?.contactAddress ?? await contactOf(listener, options, platform.clock);
 
   const despiteRestarts: DespiteRestarts = (attempt, signal) =>
     self.shell?.scheduler.despiteRestarts(attempt, signal) ?? attempt();

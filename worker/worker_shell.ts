@@ -13,6 +13,7 @@ import { messageOf } from "../internal/errors.ts";
 import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
+import { isRelayed } from "../protocol/messages/types/address.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/monitoring/cluster_info.ts";
 import {
@@ -81,6 +82,8 @@ export interface WorkerParts {
   readonly services?: Readonly<Record<string, number>>;
   /** Address of the nanny that supervises this process. Default: none. */
   readonly nanny?: Address;
+  /** Address at which the nanny is reached if this worker is relayed. Default: `nanny`. */
+  readonly relayedNanny?: Address | undefined;
   /** Asks the nanny to replace this process. Default: the worker restarts by registering again. */
   readonly replaceProcess?: () => void;
   /** Called at each registration, before the scheduler counts the worker as running. */
@@ -104,7 +107,7 @@ export interface WorkerResources {
   readonly comm: Comm;
   /** The RPC server for peers. */
   readonly server: Server;
-  /** The server's listener. */
+  /** The server's listener, or its tunnel. */
   readonly listener: Listener;
   /** The address that peers connect to. */
   readonly contact: Address;
@@ -168,6 +171,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #status: StatusReporter;
   /** Undefined without TLS. */
   readonly #context: CommOptions["context"];
+  /** Whether the scheduler has accepted this worker. */
+  #hasStarted = false;
   #closing: Promise<void> | undefined;
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
@@ -198,7 +203,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#credentials = resources.credentials.own;
     this.#transfers = resources.transfers;
     this.#runThreads = new ClientRunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
-    this.#nanny = parts.nanny ?? null;
+    this.#nanny = (isRelayed(resources.contact) ? parts.relayedNanny : undefined) ?? parts.nanny ?? null;
     this.#onRegistered = parts.onRegistered;
     this.address = resources.contact;
     this.name = options.name ?? this.address;
@@ -403,6 +408,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
     const reply = await this.scheduler.register(deadline.signal);
     this.#onRegistered?.(this.address);
+    this.#hasStarted = true;
     logStart(this, String(this.#memory ?? "no limit"));
     this.#scope.add(() => this.#read());
     this.scheduler.heartbeats.start(reply);
@@ -488,7 +494,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.scheduler.stop();
     this.#share?.[Symbol.dispose]();
     this.#status.stop();
-    logger.info(`Stopping worker at ${this.address}`);
+    if (this.#hasStarted) logger.info(`Stopping worker at ${this.address}`);
     this.driver.close();
     const jobsEnded = this.jobs.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
@@ -498,6 +504,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.scheduler.stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close(), jobsEnded]);
     await this.#server.close();
+    await this.#listener[Symbol.asyncDispose](); // a tunnel carries the server's comms until now
     await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();

@@ -7,6 +7,7 @@
 import { CommTimeoutError } from "../../comm/core/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Latency } from "../../comm/rpc/latency.ts";
@@ -93,6 +94,7 @@ export class WorkerRoutes {
   /** Whether to dial a worker. While none is reachable, this occasionally probes one in the background. */
   shouldDial(worker: Address): boolean { // hot: per result
     if (!this.isCutOff) return true;
+    if (isRelayed(worker)) return this.#parts.mayDial !== false;
     this.#probe(worker);
     return false;
   }
@@ -117,7 +119,7 @@ export class WorkerRoutes {
    * directly.
    */
   relaysWhileProbing(nbytes: number, worker: Address): boolean {
-    if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES) return false;
+    if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES || isRelayed(worker)) return false;
     this.#probe(worker);
     return true;
   }
@@ -136,7 +138,7 @@ export class WorkerRoutes {
     // Use the pool directly, because `this.call` would count a second failure of this worker as evidence that
     // no worker is reachable.
     this.#parts.pool.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).then(() => {
-      this.#hasReached = true;
+      this.#hasReached ||= !isRelayed(worker);
       this.#unresponsive.delete(worker);
     }, () => {});
   }
@@ -152,6 +154,8 @@ export class WorkerRoutes {
 
   /** Like {@linkcode ConnectionPool.call}, and records whether the worker was reached. */
   readonly call: ConnectionPool["call"] = async (worker, operation, request, signal, ...more) => {
+    // A relayed worker is dialled through the scheduler, which says nothing about other workers.
+    if (isRelayed(worker)) return await this.#parts.pool.call(worker, operation, request, signal, ...more);
     const began = this.#parts.clock.now();
     try {
       const reply = await this.#parts.pool.call(worker, operation, request, signal, ...more);

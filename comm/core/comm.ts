@@ -131,10 +131,23 @@ export interface Comm extends AsyncDisposable {
    * call this after their last message; afterwards they can only close this comm. Absent for in-process
    * comms.
    *
-   * @param accept Receives the channels that the peer opens. Absent on the dialling side, which opens them.
+   * @param accept Receives the channels that the peer opens. Absent on the side that opens them.
    * @throws {CommClosed} If the connection is closed, or the peer has already sent more data.
    */
   startMultiplexing?(accept?: (channel: Comm) => void): Channels;
+  /**
+   * Forwards everything between this comm and `other`, with back-pressure and without decoding it, until
+   * either closes. Then closes both. Never rejects. Neither may have a read pending. Absent for in-process
+   * comms.
+   */
+  splice?(other: Comm): Promise<void>;
+  /**
+   * Returns a comm that continues this connection with the peer at the far end of the relay, beginning with
+   * requests. Only that comm may be used afterwards. Absent for in-process comms.
+   *
+   * @throws {CommClosed} If the connection is closed, or the peer has already sent more data.
+   */
+  redirect?(peer: RelayedPeer): Comm;
   /** Makes {@linkcode Comm.tls} name the party for which the peer acts. Absent for in-process comms. */
   actAs?(peer: PeerCertificate): void;
   /** Flushes queued messages, then closes the connection. Idempotent. */
@@ -145,6 +158,18 @@ export interface Comm extends AsyncDisposable {
    * Drops the connection immediately. Pending reads and writes reject, with `reason` if given. Idempotent.
    */
   abort(reason?: CommClosed): void;
+}
+
+/** The peer at the far end of a relayed connection. */
+export interface RelayedPeer {
+  /** Its address. */
+  readonly address: Address;
+  /** Its handshake message. */
+  readonly info: HandshakeInfo;
+  /** Whether it sends the requests. */
+  readonly isCaller: boolean;
+  /** Its certificate. Default: the relay's. */
+  readonly certificate?: PeerCertificate | undefined;
 }
 
 /** The channels that are multiplexed over one connection. */

@@ -185,6 +185,7 @@ function checkFinal(address: Address, error: unknown): void {
   if (error instanceof TypeError || error instanceof RangeError || systemFaultOf(error) === "unpermitted") {
     throw error; // a programming error or a missing permission
   }
+  if (error instanceof CommAuthError) throw error; // from the relay, or from the worker behind it
   const message = `Cannot connect to "${address}": ${messageOf(error)}`;
   if ((error instanceof TlsRefusedError && error.final) || error instanceof SpeaksTlsError) {
     throw new CommAuthError(address, message, { cause: error });

@@ -23,8 +23,9 @@ import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { Multiplexer } from "../transport/multiplexer.ts";
-import type { Channels, Comm, HandshakeInfo, HandshakeStamp } from "./comm.ts";
+import type { Channels, Comm, HandshakeInfo, HandshakeStamp, RelayedPeer } from "./comm.ts";
 import type { PeerCertificate, TlsInfo } from "../../security/tls_session_info.ts";
+import type { CommOptions } from "./connection_options.ts";
 import { CommClosed } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";
 import {
@@ -91,6 +92,23 @@ function ownTerms(options: StreamCommOptions, grant?: Grant) {
   return { limits, ours, local };
 }
 
+/**
+ * Returns this side's handshake for the peer at the far end of a relayed connection.
+ *
+ * @param isAccepted Whether that peer is the caller.
+ * @param grant Rights of that peer.
+ */
+export function relayedHandshake(options: CommOptions, isAccepted: boolean, grant?: Grant): HandshakeInfo {
+  const unknown = "" as Address; // addresses only decide whether compression is offered
+  const ends = { localAddress: unknown, peerAddress: unknown, compression: null, isAccepted };
+  return { ...ownTerms({ ...options, ...ends }, grant).local, compression: options.compression ?? null };
+}
+
+function decodingFor(limits: FullConnectionLimits, isAccepted: boolean, peer: HandshakeInfo): DecodeLimits {
+  const mapEntries = isAccepted ? MAP_ENTRIES : Infinity;
+  return decodeLimits({ depth: limits.messageDepth, mapEntries, forms: formsFor(peer) });
+}
+
 function bytesOf(local: HandshakeInfo): readonly Uint8Array[] {
   return encodeFrames(encodeMessage(local, { compression: null }));
 }
@@ -152,11 +170,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     const fault = options.isAccepted ? undefined : releaseMismatch(remote);
     if (fault !== undefined) throw new HandshakeError(fault);
     const { compression: negotiated } = negotiate(local, remote);
-    const decoding = decodeLimits({
-      depth: limits.messageDepth,
-      mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
-      forms: formsFor(remote),
-    });
+    const decoding = decodingFor(limits, options.isAccepted, remote);
     return new StreamComm(stream, reader, {
       options,
       peerInfo: remote,
@@ -317,11 +331,47 @@ class StreamComm implements Comm {
     this.#decoding = { ...this.#decoding, values: this.#ours.stream.values, mapEntries: Infinity };
   }
 
-  startMultiplexing(accept?: (channel: Comm) => void): Channels {
+  /** Throws unless the stream is open and at the end of a message, so that another reader can take over. */
+  #checkIdle(next: string): void {
     if (this.#ended !== undefined) throw this.#ended;
-    if (this.#reader.isInside) {
-      throw this.#fail(`"${this.peerAddress}" sent data before multiplexing started`);
+    if (this.#reader.isInside) throw this.#fail(`"${this.peerAddress}" sent data before ${next} started`);
+  }
+
+  redirect({ address: peerAddress, info: peerInfo, isCaller, certificate }: RelayedPeer): Comm {
+    this.#checkIdle("relaying");
+    const options = { ...this.#terms.options, peerAddress, peerIp: undefined, isAccepted: isCaller };
+    const { limits, ours } = ownTerms(options, certificate?.grant);
+    const compression = peerInfo.compression === options.compression ? options.compression : null;
+    const terms = { options, peerInfo, compression, ours, decoding: decodingFor(limits, isCaller, peerInfo) };
+    const reader = new FrameReader(ours.request, options.memory, !isCaller);
+    const comm = new StreamComm(this.#stream, reader, terms, this.carrier);
+    comm.#writtenBytes = this.#writtenBytes;
+    if (certificate !== undefined) comm.actAs(certificate);
+    return comm;
+  }
+
+  async splice(other: Comm): Promise<void> {
+    if (other instanceof StreamComm) await Promise.all([this.#forwardTo(other), other.#forwardTo(this)]);
+    else [this, other].forEach((comm) => comm.abort());
+  }
+
+  async #forwardTo(other: StreamComm): Promise<void> {
+    try {
+      this.#checkIdle("relaying");
+      for (let chunk = await this.#stream.read(); chunk !== null; chunk = await this.#stream.read()) {
+        this.#receivedBytes += chunk.byteLength;
+        await other.#send([chunk]);
+      }
+      await other.close();
+    } catch {
+      // A comm that is closing still has bytes to deliver. Both peers report the error themselves.
+      if (!this.closed) this.abort();
+      if (!other.closed) other.abort();
     }
+  }
+
+  startMultiplexing(accept?: (channel: Comm) => void): Channels {
+    this.#checkIdle("multiplexing");
     const { options: { memory, isAccepted }, ours } = this.#terms;
     const commOf = (channel: ByteStream) =>
       new StreamComm(channel, new FrameReader(ours.request, memory, !isAccepted), this.#terms, this);

@@ -17,6 +17,7 @@ import type { OnPart } from "./send_recv.ts";
 import { PendingDials } from "./pending_dials.ts";
 import { PooledConnection } from "./pooled_connection.ts";
 import { type DialLimits, PooledRequests, type RequestOptions } from "./pooled_requests.ts";
+import { RelayedDials } from "./relayed_dials.ts";
 
 /** Default maximum number of connections; Dask's limit for clients and workers. */
 const CONNECTIONS_MAX = 512;
@@ -56,6 +57,8 @@ interface Waiter {
 export class ConnectionPool implements AsyncDisposable {
   readonly #options: ConnectionPoolOptions;
   readonly #platform: Platform;
+  /** Reaches relayed workers; undefined without the option `scheduler`. */
+  readonly #relay: RelayedDials | undefined;
   readonly #limit: number;
   readonly #connections = new Set<PooledConnection>();
   readonly #idle = new Map<Address, PooledConnection[]>();
@@ -75,7 +78,9 @@ export class ConnectionPool implements AsyncDisposable {
   /** Creates an empty pool. */
   constructor(options: ConnectionPoolOptions = {}) {
     this.#options = options;
-    this.#platform = options.platform ?? systemPlatform;
+    const { scheduler, platform = systemPlatform } = options;
+    this.#relay = scheduler && new RelayedDials(scheduler, platform.network, platform.clock);
+    this.#platform = { ...platform, network: this.#relay?.network ?? platform.network };
     this.#limit = options.limit ?? CONNECTIONS_MAX;
     this.#dials = new PendingDials(this.#platform.clock);
     const throttles = new Throttles({
@@ -183,6 +188,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.#isRetired = true;
     this.#requests.abortSpareDial();
     while (this.#closeOneIdle());
+    this.#relay?.retire();
   }
 
   /** Returns an idle connection, or dials one as soon as the pool has room. */
@@ -338,6 +344,7 @@ export class ConnectionPool implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#ended.abort();
     for (const connection of this.#connections) this.drop(connection);
+    this.#relay?.abort();
     for (const { wake } of this.#waiting) wake?.();
     await this.liveness.close();
     await this.#dials.ended();

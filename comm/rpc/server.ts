@@ -153,7 +153,7 @@ export class Server implements AsyncDisposable {
   /** Listens, and serves accepted comms. The listener is closed with the server, or earlier by the caller. */
   async listen(address: string, options: Omit<ListenOptions, "onComm"> = {}): Promise<Listener> {
     this.#tasks.signal.throwIfAborted();
-    const onComm = (comm: Comm) => this.serve(comm);
+    const onComm = (comm: Comm) => void this.serve(comm);
     const listener = await this.#platform.network.listen(address, { ...options, onComm });
     if (this.#closing !== undefined) {
       await listener.close();
@@ -163,16 +163,18 @@ export class Server implements AsyncDisposable {
     return listener;
   }
 
-  /** Takes over a comm, and answers its requests until it ends. */
-  serve(comm: Comm): void {
+  /** Takes over a comm, and answers its requests until it ends. Resolves then, and never rejects. */
+  serve(comm: Comm): Promise<void> {
     const refusal = this.#quotas.refusalOf(comm);
     if (refusal !== undefined) {
       const { peerAddress } = comm;
       this.#peers.about(peerAddress, `${this.#name} dropped a connection from ${peerAddress}: ${refusal}`);
-      comm.abort();
-      return;
     }
-    if (!this.#tasks.add(() => this.#handleComm(comm))) comm.abort();
+    return new Promise((resolve) => {
+      if (refusal === undefined && this.#tasks.add(() => this.#handleComm(comm).finally(resolve))) return;
+      comm.abort();
+      resolve();
+    });
   }
 
   async #handleComm(comm: Comm): Promise<void> {
@@ -200,7 +202,7 @@ export class Server implements AsyncDisposable {
       );
     }
     await comm.write({} satisfies ChannelsStart);
-    const reason = await comm.startMultiplexing((channel) => this.serve(channel)).ended;
+    const reason = await comm.startMultiplexing((channel) => void this.serve(channel)).ended;
     const fault = faultOf(reason);
     if (fault !== undefined) this.#logDropped(comm, fault.message);
   }

@@ -17,17 +17,29 @@ import { RpcError } from "./errors.ts";
  */
 const SHARED_MS = 10_000;
 
+/** Options of {@linkcode SharedConnections}. */
+export interface SharingOptions {
+  /**
+   * Whether a connection gets new channels for as long as any is open, so that long-lived channels don't each
+   * keep a connection. The owner must then call `retire` for a dead connection or a new certificate.
+   * Default: false.
+   */
+  readonly keepsUsed?: boolean;
+}
+
 /** Opens comms as channels of shared connections. All callers must have the same credentials and limits. */
 export class SharedConnections {
   readonly #network: Pick<Network, "connect">;
   readonly #clock: Clock;
+  readonly #options: SharingOptions;
   /** The connection that gets new channels, by the peer's role and address. */
   readonly #current = new Map<string, SharedConnection>();
   /** All shared connections that are open or being dialled. */
   readonly #connections = new Set<SharedConnection>();
 
   /** @param network Opens the underlying connections. */
-  constructor(network: Pick<Network, "connect">, clock: Clock) {
+  constructor(network: Pick<Network, "connect">, clock: Clock, options: SharingOptions = {}) {
+    this.#options = options;
     this.#network = network;
     this.#clock = clock;
   }
@@ -67,6 +79,7 @@ export class SharedConnections {
     const connection: SharedConnection = new SharedConnection(
       dial,
       this.#clock,
+      this.#options,
       onOld,
       () => this.#connections.delete(connection),
     );
@@ -82,6 +95,7 @@ export class SharedConnections {
  */
 class SharedConnection {
   readonly #clock: Clock;
+  readonly #keepsUsed: boolean;
   readonly #onOld: () => void;
   readonly #onEnd: () => void;
   /**
@@ -92,6 +106,8 @@ class SharedConnection {
   #channels: Channels | undefined = undefined;
   /** Number of callers that wait for the dial. */
   #waiting = 0;
+  /** Whether new callers get another connection. */
+  #isOld = false;
   #isRetired = false;
   #cancelTimer: () => void;
 
@@ -102,10 +118,12 @@ class SharedConnection {
   constructor(
     dial: (signal: AbortSignal) => Promise<Comm>,
     clock: Clock,
+    { keepsUsed = false }: SharingOptions,
     onOld: () => void,
     onEnd: () => void,
   ) {
     this.#clock = clock;
+    this.#keepsUsed = keepsUsed;
     this.#onOld = onOld;
     this.#onEnd = onEnd;
     this.#cancelTimer = clock.timer(SHARED_MS, () => this.#age());
@@ -131,6 +149,7 @@ class SharedConnection {
    * happens. Otherwise a pending dial is cancelled, and an open connection closes after its last channel.
    */
   retire(): void {
+    this.#isOld = true;
     this.#onOld();
     if (this.#waiting > 0) return;
     if (this.#channels === undefined) return this.abort();
@@ -155,7 +174,8 @@ class SharedConnection {
     const { signal } = this.#givenUp;
     const comm = await dial(signal);
     try {
-      if (isPython(comm.peerInfo) || comm.startMultiplexing === undefined) return undefined;
+      const isCarrier = !isPython(comm.peerInfo) && comm.carrier === undefined;
+      if (!isCarrier || comm.startMultiplexing === undefined) return undefined;
       const { error } = await call(comm, CHANNEL_OPERATIONS.open_channels, {}, signal);
       return this.#channels = error === undefined ? comm.startMultiplexing() : undefined;
     } catch (error) {
@@ -174,6 +194,6 @@ class SharedConnection {
     // Abort the connection, because its graceful close never completes if the peer has stopped reading.
     if (this.#isRetired && this.#channels?.isInUse() === false) return this.abort();
     this.#cancelTimer = this.#clock.timer(SHARED_MS, () => this.#age());
-    this.retire();
+    if (this.#isOld || !this.#keepsUsed || this.#channels?.isInUse() !== true) this.retire();
   }
 }

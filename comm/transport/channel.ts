@@ -3,17 +3,20 @@
  * credit-based flow control.
  */
 
-import { Fifo } from "../../internal/collections/fifo.ts";
 import { FrameError } from "../../protocol/framing/frames.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream, SocketAddress } from "./byte_stream.ts";
+import { UnreadBytes } from "./unread_bytes.ts";
 import { SLICE_BYTES, WriteQueue } from "./write_queue.ts";
 
 /**
- * Flow-control window: the number of bytes that may be sent on a channel before its reader grants more
- * credit. A sender may exceed it by one record. The window keeps a slow reader from blocking other channels.
+ * Initial flow-control window: the number of bytes that may be sent on a channel before its reader grants
+ * more credit. A sender may exceed it by one record. The window keeps a slow reader from blocking other
+ * channels.
  */
 export const WINDOW_BYTES: number = 2 ** 20;
+/** Largest window, which a reader that keeps up is given. It allows 160 MB/s with round trips of 50 ms. */
+export const WINDOW_MAX_BYTES: number = 8 * WINDOW_BYTES;
 
 /** Kinds of records on a multiplexed connection (`docs/wire.md`, "Channels"). */
 export const Kind = { open: 0, data: 1, credit: 2, end: 3 } as const;
@@ -50,7 +53,9 @@ export class Channel implements ByteStream {
   readonly #writes = new WriteQueue<PromiseWithResolvers<void>>();
   /** Bytes that may still be sent. */
   #credit = WINDOW_BYTES;
-  readonly #unread = new Fifo<Uint8Array>();
+  /** The window of the peer's data. */
+  #window = WINDOW_BYTES;
+  readonly #unread = new UnreadBytes();
   /** Number of received bytes for which the peer has not been given new credit yet. */
   #held = 0;
   /** Number of the `#held` bytes that the reader has consumed. */
@@ -126,7 +131,7 @@ export class Channel implements ByteStream {
 
   #stop(reason: Error): void {
     this.#error ??= reason;
-    this.#unread.drop(this.#unread.size);
+    this.#unread.clear();
     this.#reader?.reject(this.#error);
     this.#reader = undefined;
     if (this.#stage !== "over") this.#host.onReady(this);
@@ -143,7 +148,9 @@ export class Channel implements ByteStream {
     if (this.#stage === "new") send(Kind.open, 0);
     this.#stage = "open";
     if (this.#hasCreditToGive) {
-      send(Kind.credit, this.#freed);
+      const growth = this.#growth();
+      send(Kind.credit, this.#freed + growth);
+      this.#window += growth;
       this.#held -= this.#freed;
       this.#freed = 0;
     }
@@ -157,6 +164,15 @@ export class Channel implements ByteStream {
       return this.#closed.resolve;
     }
     return undefined;
+  }
+
+  /**
+   * Returns the bytes by which the window changes with the next credit. It doubles with each round trip while
+   * the reader waits for data, and shrinks while data waits for the reader.
+   */
+  #growth(): number {
+    if (this.#unread.length === 0) return Math.min(this.#freed, WINDOW_MAX_BYTES - this.#window);
+    return this.#unread.length > WINDOW_BYTES ? -Math.min(this.#freed, this.#window - WINDOW_BYTES) : 0;
   }
 
   #takeSlice(send: OnRecord): void {
@@ -180,7 +196,7 @@ export class Channel implements ByteStream {
    */
   receive(bytes: Uint8Array): void { // hot: per batch
     this.#held += bytes.length;
-    if (this.#held > WINDOW_BYTES + SLICE_BYTES) {
+    if (this.#held > this.#window + SLICE_BYTES) {
       throw new FrameError("A channel received more bytes than its flow-control credit");
     }
     if (this.#error !== undefined) {
@@ -189,24 +205,25 @@ export class Channel implements ByteStream {
       this.#consume(bytes);
       return;
     }
-    const chunk = this.#copyOf(bytes);
-    if (this.#reader === undefined) return this.#unread.push(chunk);
-    this.#reader.resolve(this.#consume(chunk));
+    this.#store(bytes);
+    const chunk = this.#reader && this.#unread.shift();
+    if (chunk === undefined) return;
+    this.#reader?.resolve(this.#consume(chunk));
     this.#reader = undefined;
   }
 
-  #copyOf(bytes: Uint8Array): Uint8Array {
+  #store(bytes: Uint8Array): void {
     const room = this.#room;
     const fits = room !== undefined && bytes.length <= room.length;
     this.#room = fits ? room.subarray(bytes.length) : undefined;
-    if (!fits) return new Uint8Array(bytes);
+    if (!fits) return this.#unread.pushCopy(bytes);
     room.set(bytes);
-    return room.subarray(0, bytes.length);
+    this.#unread.push(room.subarray(0, bytes.length));
   }
 
   /** Adds the credit that the peer granted after reading `bytes` bytes. */
   addCredit(bytes: number): void {
-    this.#credit = Math.min(this.#credit + bytes, WINDOW_BYTES);
+    this.#credit = Math.min(this.#credit + bytes, WINDOW_MAX_BYTES);
     if (!this.#writes.isEmpty) this.#host.onReady(this);
   }
 

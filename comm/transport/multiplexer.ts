@@ -30,7 +30,7 @@ const RECORDS_IN_A_ROW = 64;
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Multiplexes channels over a connection. Only the side that dialled the connection opens channels. */
+/** Multiplexes channels over a connection. Only one side opens channels. */
 export class Multiplexer {
   /** Resolves when the connection has closed: to the error, or to undefined after a graceful close. */
   readonly ended: Promise<Error | undefined>;
@@ -221,9 +221,7 @@ export class Multiplexer {
 
   #admit(id: number): void {
     if (this.#accept === undefined) {
-      throw new FrameError(
-        "The peer opened a channel, but only the side that dialled the connection may open channels",
-      );
+      throw new FrameError("The peer opened a channel, but only this side may open channels");
     }
     if (id !== this.#lastId + 1) {
       throw new FrameError(

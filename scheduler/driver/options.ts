@@ -154,7 +154,7 @@ export interface SchedulerSettings {
   readonly blockedHandlers: readonly string[];
   /** Limits on peers' connections, handshakes and messages. */
   readonly limits: FullConnectionLimits;
-  /** Whether to refuse workers that are unreachable at their contact address. */
+  /** Whether to check that workers are reachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;

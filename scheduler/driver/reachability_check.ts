@@ -1,6 +1,6 @@
 /**
  * Checks that a registering worker is reachable at its contact address. An unreachable worker would accept
- * tasks, but nobody could fetch their results.
+ * tasks, but nobody could fetch their results, so it is relayed or refused.
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
@@ -58,7 +58,7 @@ export async function contactFailure(
     return certificateMismatch(comm, registering) ?? await identityMismatch(comm, worker, deadline.signal);
   } catch (error) {
     if (signal.aborted || disconnected.signal.aborted) throw error;
-    if (!isRefusedByWorker(error)) return failure(address, messageOf(error));
+    if (!isRefusedByWorker(error)) return messageOf(error);
     logger.warning(
       `Worker ${address} refuses this scheduler's certificate, so clients can't fetch its results through the ` +
         `scheduler: ${messageOf(error)}`,
@@ -80,9 +80,7 @@ function certificateMismatch(comm: Comm, registering: PeerCertificate | undefine
   ) {
     return undefined;
   }
-  const reason =
-    `another worker answers there, with the certificate "${answers.name}", not "${registering.name}"`;
-  return failure(comm.peerAddress, reason);
+  return `another worker answers there, with the certificate "${answers.name}", not "${registering.name}"`;
 }
 
 /** Returns a failure message if the peer at the address identifies itself as another worker. */
@@ -96,14 +94,15 @@ async function identityMismatch(
   try {
     const { id } = await call(comm, WORKER_OPERATIONS.identity, {}, signal);
     const isSame = id === name || id === server_id;
-    return isSame ? undefined : failure(comm.peerAddress, `another worker answers there, "${id}"`);
+    return isSame ? undefined : `another worker answers there, "${id}"`;
   } catch (error) {
     if (error instanceof RpcError) return undefined; // the worker refuses `identity` requests
     throw error;
   }
 }
 
-function failure(address: Address, reason: string): string {
+/** Returns the refusal of a worker that is unreachable for `reason`, and can't be relayed. */
+export function withAdvice(address: Address, reason: string): string {
   return `this scheduler can't reach the worker at its contact address "${address}": ${reason}. Workers ` +
     "must accept connections: if a firewall blocks them, choose a port with --worker-port, and open it. Otherwise " +
     "give an address that leads to the worker (--host, --contact-address). If only the scheduler can't reach it, " +

@@ -64,6 +64,7 @@ import type { ScatterRelay } from "./scatter_relay.ts";
 import type { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { type SubmitHost, submitJob } from "./submit_job.ts";
 import { endInputs } from "./shuffle_barrier.ts";
+import type { Relay } from "../relay/relay.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/features/retirement/workers_to_close.ts";
 import type { RetireOptions } from "../state/model/stimulus.ts";
@@ -97,6 +98,8 @@ export interface OperationHost extends SubmitHost {
   readonly gatherer: Gatherer;
   /** Serves the requests about failed tasks. */
   readonly debugging: DebuggingRequests;
+  /** Connects callers to workers that can't be dialled. */
+  readonly relay: Relay;
   /** Stores values on workers. */
   readonly scatterRelay: ScatterRelay;
   /** Receives clients' stream messages. */
@@ -184,6 +187,8 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       host.watch.pulse(request, comm);
       return null;
     },
+    open_tunnel: (request, comm) => host.relay.serveTunnel(request, comm),
+    relay: (request, comm) => host.relay.serveCaller(request, comm),
     outer_hosts: () => host.outerHosts(),
     "register-worker": (request, comm, signal) =>
       dropIfClosing(host, comm, host.streams.serveWorker(request, comm, signal)),

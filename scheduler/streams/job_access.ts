@@ -10,7 +10,7 @@ import type { JobTicket } from "../../protocol/messages/requests/detached_jobs.t
 import { covers, type Grant } from "../../protocol/messages/types/access_grant.ts";
 import { type Access, mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
-import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
+import { parseCertificate } from "../../security/x509/certificate.ts";
 import type { ProgramAccess, Submitter } from "../state/model/detached_job.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { proofOf } from "./authorization.ts";
@@ -37,17 +37,9 @@ export class JobAccess {
   /** Returns the certificate of a connection's peer, with its chain; null without TLS. */
   submitterOf({ tls }: Comm): Submitter | null {
     if (tls === undefined) return null;
-    const { name, identity, subject, issuer, fingerprint256: fingerprint } = tls.peer;
-    const chain = Iterator.from(this.#context?.connections.chains() ?? [])
-      .find(([leaf]) => leaf !== undefined && fingerprint256(leaf.raw) === fingerprint) ?? [];
-    return {
-      name,
-      identity,
-      subject,
-      issuer,
-      fingerprint256: fingerprint,
-      chain: chain.map(({ raw }) => raw),
-    };
+    const { name, identity, subject, issuer, fingerprint256 } = tls.peer;
+    const chain = this.#context?.connections.chainOf(tls.peer) ?? [];
+    return { name, identity, subject, issuer, fingerprint256, chain };
   }
 
   /** Lets the program of a job connect. */

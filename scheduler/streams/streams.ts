@@ -23,7 +23,9 @@ import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { contactRefusal, proofOf } from "./authorization.ts";
-import { contactFailure } from "../driver/reachability_check.ts";
+import { contactFailure, withAdvice } from "../driver/reachability_check.ts";
+import type { Relay } from "../relay/relay.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./message_validation.ts";
 import { isReadOnly } from "../driver/read_only_redaction.ts";
 import type { PeerLiveness } from "./peer_liveness.ts";
@@ -50,7 +52,9 @@ export interface StreamsHost extends InboxHost {
   readonly platform: Platform;
   /** Options for connections to workers. */
   readonly commOptions: CommOptions;
-  /** Whether to refuse workers that are unreachable at their contact address. */
+  /** Reaches workers that can't be dialled. */
+  readonly relay: Relay;
+  /** Whether to check that workers are reachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
@@ -253,16 +257,21 @@ export class Streams {
   /** Registers a worker, and serves its stream until it ends. */
   async serveWorker(registration: RegisterWorker, comm: Comm, signal: AbortSignal): Promise<void> {
     const { driver, peers, machines, log, platform: { clock } } = this.#host;
-    const address = await resolveAddress(registration.address);
+    const isDirect = !isRelayed(registration.address);
+    const address = isDirect ? await resolveAddress(registration.address) : registration.address;
     const name = registration.name === registration.address ? address : registration.name;
     const location = locationOf(address, name, comm);
     const first = comm.read(); // detects a disconnect during the reachability check
     first.catch(() => {}); // the check or the stream handles the rejection
     const unfit = tooOld(registration.versions) ??
       contactRefusal(address, comm, this.#host.address(), this.#host.commOptions) ??
-      await this.#contactFailure(address, registration, comm, first, signal) ??
-      machines.refusal(location); // last, so that no other worker joins between this check and `add-worker`
+      (isDirect ? undefined : this.#host.relay.refusal(address, comm));
     if (unfit !== undefined) return await this.#refuseWorker(address, comm, unfit);
+    const failure = await this.#contactFailure(address, registration, comm, first, signal);
+    if (failure !== undefined) return await this.#answerUnreachable(address, comm, failure);
+    // Check this last, so that no other worker joins between this check and `add-worker`.
+    const misplaced = machines.refusal(location);
+    if (misplaced !== undefined) return await this.#refuseWorker(address, comm, misplaced);
     const peer = workerPeer(comm, clock, ({ key, run_id: runId }, reason) => {
       driver.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
     });
@@ -324,7 +333,7 @@ export class Streams {
       } satisfies RegisterWorkerReply,
     );
     peers.workers.set(address, peer);
-    watch.addWorker(address, peer, verifiesContact);
+    watch.addWorker(address, peer, verifiesContact && !isRelayed(address));
     if (runtime === "python") graphs.workerJoined();
     return reply;
   }
@@ -338,11 +347,21 @@ export class Streams {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { verifiesContact, state, commOptions, platform } = this.#host;
-    if (!verifiesContact || address.startsWith("inproc:")) return undefined;
+    if (!verifiesContact || address.startsWith("inproc:") || isRelayed(address)) return undefined;
     // At a known address, a worker is refused or rejoins, unless it is new and replaces an absent one.
     const replaces = registration.rejoin !== true && state.workers.isAbsent(address);
     if (state.workers.has(address) && !replaces) return undefined;
     return await contactFailure(address, registration, comm.tls?.peer, commOptions, platform, closed, signal);
+  }
+
+  /** Offers the relay to a worker that can't be dialled, or refuses a worker that can't use it. */
+  async #answerUnreachable(address: Address, comm: Comm, failure: string): Promise<void> {
+    const { relay, platform: { clock } } = this.#host;
+    if (!relay.isOpenTo(comm)) return await this.#refuseWorker(address, comm, withAdvice(address, failure));
+    await comm.write({
+      ...SCHEDULER_OPERATIONS["register-worker"].refusal(failure, clock.time()),
+      relay: true,
+    });
   }
 
   async #refuseWorker(address: Address, comm: Comm, reason: string): Promise<void> {

@@ -7,7 +7,8 @@ import { covers, type Grant } from "../../protocol/messages/types/access_grant.t
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
 import type { PeerTrustPolicy, Refused } from "../peer_trust_policy.ts";
 import type { Refusals } from "./refusals.ts";
-import type { Certificate } from "../x509/certificate.ts";
+import type { PeerCertificate } from "../tls_session_info.ts";
+import { type Certificate, fingerprint256 } from "../x509/certificate.ts";
 
 const logger = getLogger("distributed.security");
 
@@ -35,6 +36,15 @@ export class OpenConnections {
   /** Yields the certificate chain of each connection's peer. */
   *chains(): Iterable<readonly Certificate[]> {
     for (const { chain } of this.#connections) yield chain;
+  }
+
+  /** Returns the certificate chain of a connected peer, DER; undefined if it has no connection. */
+  chainOf(peer: PeerCertificate): Uint8Array[] | undefined {
+    // Compare serial numbers first, because hashing the certificates of all peers is slow.
+    return Iterator.from(this.chains()).find(([leaf]) =>
+      leaf !== undefined && leaf.serial === (peer.serial ?? leaf.serial) &&
+      fingerprint256(leaf.raw) === peer.fingerprint256
+    )?.map(({ raw }) => raw);
   }
 
   /** Tracks a connection until the returned function is called. */

@@ -9,6 +9,7 @@ import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { NONE_STARTED } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
@@ -94,7 +95,7 @@ export class ActorRoutes {
       open -= part.replies.length;
     };
     try {
-      if (permissions !== undefined) checkNet(request.worker, permissions);
+      if (permissions !== undefined) checkNet(this.#firstHop(request.worker), permissions);
       if (!await this.#isDirect(request.worker)) return await this.#callRemote(request, pass, signal);
       const answer = this.#parts.actors.call(request.actor, request.calls, signal, RESULT_BYTES);
       for await (const part of answer) pass(part);
@@ -105,6 +106,11 @@ export class ActorRoutes {
       const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
       onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });
     }
+  }
+
+  /** Returns the address that is dialled to reach a worker. */
+  #firstHop(worker: Address): Address {
+    return isRelayed(worker) ? this.#parts.scheduler : worker;
   }
 
   /**
@@ -142,11 +148,12 @@ export class ActorRoutes {
   #poolWith(context: CommOptions["context"]): ConnectionPool {
     let pool = this.#taskPools.get(context);
     if (pool === undefined) {
-      const { commOptions, platform } = this.#parts;
+      const { commOptions, platform, scheduler } = this.#parts;
       pool = new ConnectionPool({
         ...commOptions,
         context,
         expect: "worker",
+        scheduler,
         platform,
         limit: Infinity, // a limit could deadlock nested calls
         memory: undefined, // results are transferred to the task's thread, not shared

@@ -31,6 +31,8 @@ export interface WorkerStartMessage {
   readonly pipes?: PipeContents;
   /** Address of the nanny. */
   readonly nanny: Address;
+  /** Address of the nanny if the worker is relayed. */
+  readonly relayedNanny?: Address | undefined;
   /** Whether the worker is restarted when its lifetime expires. */
   readonly restartsAfterLifetime: boolean;
   /** Whether the worker replaces an earlier one, in which case the scheduler should already be up. */

@@ -11,6 +11,8 @@ import { type Platform, systemPlatform } from "../../comm/core/injected_dependen
 import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
+import { newRelayedAddress, type RelayedAddress } from "../../comm/relay/relayed_address.ts";
+import { Tunnel } from "../../comm/relay/tunnel.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { configOf, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
@@ -18,6 +20,7 @@ import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { hasTransientCause } from "../../internal/system_errors.ts";
 import { bytesText } from "../../internal/units.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
 import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
@@ -98,6 +101,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   readonly #platform: Platform;
   readonly #plugins: PluginSet<PluginNanny, NannyPlugin>;
   readonly #stopTicking: () => void;
+  /** The nanny's address for relayed workers. What keeps the scheduler from them keeps it from the nanny. */
+  readonly #relayed: RelayedAddress;
+  /** Opened when the first relayed worker registers. */
+  #tunnel: Tunnel | undefined;
   #options: NannyOptions;
   #child: Child | undefined;
   #workerAddress: Address | null = null;
@@ -122,6 +129,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#credentials = resources.credentials;
     this.address = resources.listener.contactAddress;
     this.schedulerAddress = resources.schedulerAddress;
+    this.#relayed = newRelayedAddress(this.address, this.schedulerAddress, platform.ids);
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#up.promise.catch(() => {});
@@ -414,6 +422,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         probeTokenFile,
       ]),
       nanny: this.address,
+      relayedNanny: this.#relayed.address,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
       isReplacement,
       followsSignalled,
@@ -443,6 +452,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     switch (message?.op) {
       case "registered":
         this.#workerAddress = message.address;
+        if (isRelayed(message.address)) this.#openTunnel();
         return this.onWorker(message.address);
       case "up":
         this.#worker = message;
@@ -460,6 +470,19 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       case "leaving":
         return this.#handle(message);
     }
+  }
+
+  #openTunnel(): void {
+    if (this.#closing !== undefined) return;
+    const { server, commOptions } = this.#resources;
+    const scheduler = () => this.schedulerAddress;
+    this.#tunnel ??= new Tunnel({
+      own: this.#relayed,
+      scheduler,
+      server,
+      commOptions,
+      platform: this.#platform,
+    });
   }
 
   /** Relays a line of the process's output, prefixed with the worker's name. */
@@ -515,6 +538,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     await this.#plugins.close();
     await this.#resources.listener.close();
     await this.#resources.server.close();
+    await this.#tunnel?.[Symbol.asyncDispose]();
     await this.#credentials.close();
     if (error === undefined) this.#finish.resolve();
     else this.#finish.reject(error);

@@ -54,6 +54,7 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
       signal: end.signal,
     }, {
       nanny,
+      relayedNanny: task.relayedNanny,
       replaceProcess: () => send({ op: "restart" }),
       onRegistered: (address) => send({ op: "registered", address }),
       rejoinTimeout: options.deathTimeout,

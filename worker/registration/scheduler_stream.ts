@@ -33,6 +33,14 @@ const logger = getLogger("distributed.worker");
 /** Maximum milliseconds between `keep-alive` messages, as in Dask's `Worker`. */
 const KEEP_ALIVE_MS = 60_000;
 
+/** The scheduler can't dial the worker, and offers to relay it. The message says why the dial failed. */
+export class RelayOffered extends Error {
+  /** @param address The address that can't be dialled. */
+  constructor(readonly address: Address, reason: string) {
+    super(reason);
+  }
+}
+
 /** The batched message stream between a worker and its scheduler. */
 export class SchedulerStream {
   readonly #comm: Comm;
@@ -61,6 +69,7 @@ export class SchedulerStream {
    * Registers the worker. This must be the first message on the stream. `pool` is for any other requests to
    * the scheduler.
    *
+   * @throws {RelayOffered} If the worker must register with a relayed address instead.
    * @throws {DistributedError} If the scheduler refuses it.
    */
   async register(
@@ -71,7 +80,10 @@ export class SchedulerStream {
     const comm = this.#comm;
     const given = () => this.#dask?.prepareRegistration(registration, pool, signal) ?? registration;
     const reply = await askToRegister(comm, given, signal);
-    if (reply.status !== "OK") throw refused(comm, reply.message ?? "no reason was given");
+    if (reply.status !== "OK") {
+      const why = reply.message ?? "no reason was given";
+      throw reply.relay === true ? new RelayOffered(registration.address, why) : refused(comm, why);
+    }
     this.#stopKeepAlive = this.#clock.every(this.#keepAliveMs, () => this.send({ op: "keep-alive" }));
     return reply;
   }

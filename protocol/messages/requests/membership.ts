@@ -180,6 +180,8 @@ export interface RegisterWorkerReply {
   readonly journal?: boolean;
   /** Not in Dask: the worker has rejoined, as it asked to. The stream begins with what it should have. */
   readonly rejoined?: boolean;
+  /** Not in Dask, with a refusal: the worker can't be dialled, but may register with a relayed address. */
+  readonly relay?: boolean;
   /** Warning for the worker's log. */
   readonly warning?: string;
 }

@@ -4,15 +4,7 @@
  */
 
 import { isRecord } from "../types/field_validators.ts";
-import {
-  expecting,
-  type Named,
-  named,
-  type Operation,
-  type Plain,
-  plain,
-  SUBMIT,
-} from "../types/operation_table.ts";
+import { expecting, type Named, named, type Operation, type Plain, plain } from "../types/operation_table.ts";
 
 /**
  * The response to `open_channels`. After it, the connection is multiplexed, or closed if the request was
@@ -34,9 +26,9 @@ export const CHANNEL_OPERATIONS: Named<{
   };
 }> = named({
   "open_channels": {
-    // Require submit access. Clients with only observe access get no channels, so that the limit on
-    // connections also bounds the memory that they can use.
-    access: SUBMIT,
+    // Clients with only observe access get no channels, so that the limit on connections also bounds the
+    // memory that they can use. Workers need channels for the relay.
+    access: { client: "submit", roles: ["worker"] },
     answer: "stream",
     request: plain("open_channels"),
     reply: expecting("a response to open_channels", isChannelsStart),

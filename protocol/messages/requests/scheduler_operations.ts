@@ -30,6 +30,7 @@ import type { SchedulerIdentity, WorkerIdentity } from "../monitoring/cluster_in
 import { parseFeed } from "./feed.ts";
 import { DETACHED_JOB_OPERATIONS } from "./detached_jobs.ts";
 import { JOB_REQUESTS } from "./jobs.ts";
+import { RELAY_OPERATIONS } from "./relay.ts";
 import {
   isHeartbeatWorkerReply,
   isRegisterNannyReply,
@@ -250,6 +251,7 @@ export const SCHEDULER_OPERATIONS = named({
     request: parseClientPulse,
     reply: nothing,
   },
+  ...RELAY_OPERATIONS,
   "outer_hosts": {
     access: WORKERS,
     answer: "small",

@@ -48,12 +48,12 @@ export function isAddressOf(name: string, address: string): boolean {
   return [own, hostOf(own)].includes(withoutScheme(name.toLowerCase()));
 }
 
-/** Domain of relayed workers. No resolver knows a name under `.invalid` (RFC 2606), so none can be dialled. */
-const RELAY_DOMAIN = ".relay.invalid";
+/** Domain of relayed workers. Names under `.invalid` never resolve (RFC 2606). */
+export const RELAY_DOMAIN = ".relay.invalid";
 
 /**
  * Whether `address` belongs to a worker that accepts no connections, and is reached through the scheduler's
- * relay: `"tls://10-0-0-7.5f3a9c0e12d4.relay.invalid:40112"`.
+ * relay: `"tls://10-0-0-7.5f3a9c0e12d47b68.relay.invalid:40112"`.
  */
 export function isRelayed(address: string): boolean {
   return address.includes(RELAY_DOMAIN) && hostOf(address).endsWith(RELAY_DOMAIN);

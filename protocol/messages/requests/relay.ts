@@ -1,0 +1,94 @@
+/**
+ * Not in Dask: the messages of the relay, through which the scheduler connects callers to workers that accept
+ * no connections (`docs/wire.md`, "Relay").
+ */
+
+import {
+  type Address,
+  checkAddress,
+  checkName,
+  isRecord,
+  isString,
+  listOf,
+  MessageError,
+  type RawMessage,
+  refuse,
+} from "../types/field_validators.ts";
+import { expecting, named, type Plain, WORKERS } from "../types/operation_table.ts";
+
+/** Worker or nanny → scheduler: turns this connection into a tunnel, on which the scheduler opens channels. */
+export interface OpenTunnel extends Plain<"open_tunnel"> {
+  /** The relayed address that the tunnel serves. */
+  readonly address: Address;
+  /** The secret whose hash is part of `address`. */
+  readonly secret: string;
+}
+
+/** Client or worker → scheduler: connects this comm to a relayed worker. */
+export interface RelayRequest extends Plain<"relay"> {
+  /** Address of the worker. */
+  readonly address: Address;
+}
+
+/** The response to {@linkcode OpenTunnel} and {@linkcode RelayRequest}. It is empty on success. */
+export interface RelayReply {
+  /** Why the request is refused. Another attempt would be refused too. */
+  readonly error?: string;
+  /** Why the worker can't be reached at the moment. */
+  readonly unavailable?: string;
+}
+
+/** Scheduler → relayed worker: the first message on a channel of a tunnel, which says who is calling. */
+export interface RelayedCaller {
+  /** The address from which the caller connected to the scheduler. */
+  readonly address: Address;
+  /** The caller's handshake message, with its sandbox and job ticket. */
+  readonly handshake: unknown;
+  /** The caller's certificate and intermediates, DER. Null if the scheduler itself calls. */
+  readonly chain: readonly Uint8Array[] | null;
+}
+
+const isChain = listOf((value): value is Uint8Array => value instanceof Uint8Array);
+
+/** Parses a {@linkcode RelayedCaller}. Throws {@linkcode MessageError} if it is invalid. */
+export function parseRelayedCaller(message: unknown): RelayedCaller {
+  if (!isRecord(message)) throw new MessageError("The first message of a relayed connection must be a map");
+  const { handshake, chain } = message;
+  if (chain !== null && !isChain(chain)) refuse(message, "chain", "a list of certificates, or nil");
+  return { address: checkAddress(message, "address"), handshake, chain };
+}
+
+function isRelayReply(value: unknown): value is RelayReply {
+  return isRecord(value) && isString(value["error"] ?? "") && isString(value["unavailable"] ?? "");
+}
+
+const RESPONSE = {
+  answer: "stream",
+  reply: expecting("a response of the relay", isRelayReply),
+  refusal: (error: string): RelayReply => ({ error }),
+} as const;
+
+/** The rows of the scheduler's table. */
+export const RELAY_OPERATIONS = named({
+  "open_tunnel": {
+    ...RESPONSE,
+    access: WORKERS,
+    request: (message: RawMessage): OpenTunnel => ({
+      op: "open_tunnel",
+      address: checkAddress(message, "address"),
+      secret: checkName(message, "secret"),
+    }),
+    // The confirmation tells the scheduler that the response has been read, so that records may follow it.
+    isConfirmed: ({ error }: RelayReply) => error === undefined,
+  },
+  "relay": {
+    ...RESPONSE,
+    // The worker checks each request itself. Observers are left out, because a relayed connection can tie up
+    // megabytes of the scheduler's memory.
+    access: { client: "submit", roles: ["worker"] },
+    request: (message: RawMessage): RelayRequest => ({
+      op: "relay",
+      address: checkAddress(message, "address"),
+    }),
+  },
+});

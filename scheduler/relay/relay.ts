@@ -1,0 +1,157 @@
+/**
+ * The relay: holds the tunnels of workers and nannies that can't be dialled, and connects callers to them.
+ * It forwards bytes without decoding them, and never dials on a caller's behalf.
+ */
+
+import type { Channels, Comm } from "../../comm/core/comm.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import type { Network, Platform } from "../../comm/core/injected_dependencies.ts";
+import { relayedHandshake } from "../../comm/core/stream_comm.ts";
+import { isProven } from "../../comm/relay/relayed_address.ts";
+import { beatMs } from "../../comm/rpc/liveness.ts";
+import { dialRelayed } from "../../comm/rpc/relayed_dials.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
+import {
+  type OpenTunnel,
+  RELAY_OPERATIONS,
+  type RelayedCaller,
+  type RelayReply,
+  type RelayRequest,
+} from "../../protocol/messages/requests/relay.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
+import type { SchedulerView } from "../state/views/scheduler_view.ts";
+
+/** Maximum milliseconds between heartbeats on a tunnel. They also keep a NAT from forgetting it. */
+const HEARTBEAT_MAX_MS = 20_000;
+
+const NO_TUNNEL = "its tunnel to the scheduler is closed at the moment";
+
+/** What the relay needs from its scheduler. */
+export interface RelayHost {
+  /** The registered workers. */
+  readonly workers: Pick<SchedulerView["workers"], "has" | "ownerOf">;
+  /** Options for the scheduler's connections. */
+  readonly commOptions: CommOptions;
+  /** Clock and network. */
+  readonly platform: Platform;
+  /** Operations that the scheduler refuses. Either of the relay's turns it off. */
+  readonly blockedHandlers: readonly string[] | undefined;
+  /** Throws unless the peer of `comm` may act for the worker at `address`, whose identity is `owner`. */
+  checkSpeaksFor(comm: Comm, address: Address, owner: string | null): void;
+}
+
+/** An open tunnel. */
+interface OpenedTunnel {
+  readonly comm: Comm;
+  readonly channels: Channels;
+}
+
+/** The relay of one scheduler. */
+export class Relay {
+  /** The scheduler's network, which also reaches relayed workers and nannies. */
+  readonly network: Network;
+  readonly #host: RelayHost;
+  readonly #isOn: boolean;
+  readonly #tunnels = new StringMap<Address, OpenedTunnel>();
+
+  constructor(host: RelayHost) {
+    const { network } = host.platform;
+    this.#host = host;
+    this.#isOn = !Object.keys(RELAY_OPERATIONS).some((op) => host.blockedHandlers?.includes(op));
+    this.network = {
+      ...network,
+      connect: (address, options = {}) => {
+        if (!isRelayed(address)) return network.connect(address, options);
+        return dialRelayed(address as Address, () => this.#openOwn(address as Address), options);
+      },
+      // A relayed worker has no port. Its stream shows whether its machine is still there.
+      probePort: (address, ...rest) =>
+        isRelayed(address) ? Promise.resolve() : network.probePort(address, ...rest),
+    };
+  }
+
+  /** Whether the worker that registers on `comm` could be relayed. */
+  isOpenTo(comm: Comm): boolean {
+    return this.#isOn && !isPython(comm.peerInfo) && comm.startMultiplexing !== undefined;
+  }
+
+  /**
+   * Returns why a worker may not register on `comm` with a relayed address; undefined if it may. Its tunnel
+   * may be missing, because that can break at any time.
+   */
+  refusal(address: Address, comm: Comm): string | undefined {
+    if (!this.isOpenTo(comm)) return `"${address}" is a relayed address, but this worker can't be relayed`;
+    const tunnel = this.#tunnels.get(address)?.comm ?? comm;
+    if (tunnel.tls?.peer.identity === comm.tls?.peer.identity) return undefined;
+    return `the tunnel of "${address}" was opened with another certificate`;
+  }
+
+  /** Returns the address from which the tunnel of `address` comes; `address` itself if it has none. */
+  originOf(address: Address): Address {
+    return this.#tunnels.get(address)?.comm.peerAddress ?? address;
+  }
+
+  /** Closes the tunnel of a worker that has left, with all relayed comms. */
+  remove(address: Address): void {
+    this.#tunnels.get(address)?.channels.abort();
+  }
+
+  /** Serves a tunnel until it ends. It replaces an earlier one of its address, which must have broken. */
+  async serveTunnel(request: OpenTunnel, comm: Comm): Promise<void> {
+    const { address } = request;
+    const { workers, commOptions, platform: { clock } } = this.#host;
+    if (!this.#isOn) throw new MessageError('the relay is turned off ("blocked-handlers")');
+    if (comm.startMultiplexing === undefined || comm.carrier !== undefined) {
+      throw new MessageError("a tunnel needs a network connection of its own");
+    }
+    if (!isProven(request)) throw new MessageError(`the secret does not belong to "${address}"`);
+    if (workers.has(address)) this.#host.checkSpeaksFor(comm, address, workers.ownerOf(address));
+    await comm.write({} satisfies RelayReply);
+    await comm.read(); // the confirmation
+    const tunnel = { comm, channels: comm.startMultiplexing() };
+    this.remove(address);
+    this.#tunnels.set(address, tunnel);
+    const silence = [commOptions.silenceTimeout, comm.peerInfo.javascript?.silence];
+    const intervalMs = Math.min(HEARTBEAT_MAX_MS, ...silence.map(beatMs));
+    const stop = clock.every(intervalMs, () => void tunnel.channels.open()?.close());
+    await tunnel.channels.ended;
+    stop();
+    if (this.#tunnels.get(address) === tunnel) this.#tunnels.delete(address);
+  }
+
+  /** Connects `comm` to a registered worker, and forwards between them until either side closes. */
+  async serveCaller({ address }: RelayRequest, comm: Comm): Promise<void> {
+    if (comm.splice === undefined) throw new MessageError("an in-process comm can't be relayed");
+    const isRegistered = isRelayed(address) && this.#host.workers.has(address);
+    const channel = isRegistered ? this.#tunnels.get(address)?.channels.open() : undefined;
+    if (channel === undefined) {
+      const unavailable = isRegistered ? NO_TUNNEL : "the scheduler has no relayed worker with this address";
+      return await comm.write({ unavailable } satisfies RelayReply);
+    }
+    try {
+      const caller = { address: comm.peerAddress, handshake: comm.peerInfo, chain: this.#chainOf(comm) };
+      // A broken tunnel is not a refusal: `splice` notices it, and the caller dials again.
+      channel.write(caller satisfies RelayedCaller).catch(() => {});
+      await comm.write({} satisfies RelayReply);
+      await comm.splice(channel);
+    } finally {
+      channel.abort();
+    }
+  }
+
+  /** Returns a caller's certificates. A worker that uses TLS refuses a caller without any. */
+  #chainOf({ tls }: Comm): readonly Uint8Array[] {
+    return (tls && this.#host.commOptions.context?.connections.chainOf(tls.peer)) ?? [];
+  }
+
+  /** Opens a channel on which the scheduler itself is the caller. */
+  async #openOwn(address: Address): Promise<Comm> {
+    const channel = this.#tunnels.get(address)?.channels.open();
+    if (channel === undefined) throw new Error(NO_TUNNEL);
+    const handshake = relayedHandshake(this.#host.commOptions, false);
+    await channel.write({ address: channel.localAddress, handshake, chain: null } satisfies RelayedCaller);
+    return channel;
+  }
+}
