@@ -14,6 +14,10 @@ export class TcpProxy implements AsyncDisposable {
   readonly #conns = new Set<Deno.TcpConn>();
   readonly #pumps = new Set<Promise<void>>();
   #isDropping = false;
+  /** Number of connections accepted so far. */
+  #accepted = 0;
+  /** The numbers of single connections whose data is discarded. */
+  readonly #silenced = new Set<number>();
   #closing: Promise<void> | undefined;
   /** Milliseconds that each piece of up to 64 KiB takes. */
   delayMs = 0;
@@ -40,6 +44,11 @@ export class TcpProxy implements AsyncDisposable {
     this.#isDropping = true;
   }
 
+  /** Like `dropTraffic`, for one connection only. The first that was accepted has the number 0. */
+  dropTrafficOf(number: number): void {
+    this.#silenced.add(number);
+  }
+
   /** Closes all connections. New ones are forwarded, also after `dropTraffic`. */
   cut(): void {
     for (const conn of this.#conns) conn.close();
@@ -53,21 +62,28 @@ export class TcpProxy implements AsyncDisposable {
   }
 
   async #forward(from: Deno.TcpConn): Promise<void> {
+    const number = this.#accepted++;
     this.#conns.add(from);
     if (this.#isDropping) return;
     const to = await Deno.connect(this.#target);
     if (this.#closing !== undefined) return to.close();
     this.#conns.add(to);
-    this.#run(this.#pump(from, to, (bytes) => this.onBytes(bytes)));
-    this.#run(this.#pump(to, from));
+    this.#run(this.#pump(number, from, to, (bytes) => this.onBytes(bytes)));
+    this.#run(this.#pump(number, to, from));
   }
 
-  async #pump(from: Deno.TcpConn, to: Deno.TcpConn, see?: (bytes: Uint8Array) => void): Promise<void> {
+  async #pump(
+    number: number,
+    from: Deno.TcpConn,
+    to: Deno.TcpConn,
+    see?: (bytes: Uint8Array) => void,
+  ): Promise<void> {
     const buffer = new Uint8Array(65_536);
     for (;;) {
       const count = await from.read(buffer);
-      if (this.#isDropping && count !== null) continue;
-      if (this.#isDropping) return; // the other end does not see the close either
+      const isDropping = this.#isDropping || this.#silenced.has(number);
+      if (isDropping && count !== null) continue;
+      if (isDropping) return; // the other end does not see the close either
       if (this.delayMs > 0) await new Promise((resolve) => setTimeout(resolve, this.delayMs));
       if (count === null) return await to.closeWrite();
       see?.(buffer.subarray(0, count));
