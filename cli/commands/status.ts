@@ -3,6 +3,7 @@
 import { printable } from "../../internal/escape_for_display.ts";
 import { bytesText, durationText } from "../../internal/units.ts";
 import type { ConnectionInfo } from "../../protocol/messages/monitoring/cluster_info.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "../flags/flags.ts";
@@ -113,7 +114,7 @@ function workerTable({ workers }: SchedulerInfo, now: number): string {
   const rows = all.slice(0, LISTED).map(([address, worker]) => [
     String(worker.name),
     address,
-    worker.status ?? "?",
+    `${worker.status ?? "?"}${isRelayed(address) ? ", relayed" : ""}`,
     worker.nthreads,
     ...loadCells(worker),
     `${durationText(Math.max(0, now - worker.lastSeen))} ago`,

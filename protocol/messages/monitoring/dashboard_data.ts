@@ -26,6 +26,8 @@ export interface ShownWorker {
   readonly pid: number;
   /** Status, such as `"running"`. */
   readonly status: string;
+  /** Whether the worker accepts no connections, and is reached through the scheduler. */
+  readonly isRelayed: boolean;
   /** Number of tasks that the worker can run at once. */
   readonly threads: number;
   /** Number of tasks assigned to the worker. */
@@ -130,7 +132,7 @@ export interface TimeLeft {
 
 /** The statistics of {@linkcode ShownWorker}, summed over all workers. */
 export type ShownTotals =
-  & Omit<ShownWorker, "name" | "address" | "pid" | "status" | "silence" | "running">
+  & Omit<ShownWorker, "name" | "address" | "pid" | "status" | "isRelayed" | "silence" | "running">
   & {
     /** Number of workers. */
     readonly workers: number;

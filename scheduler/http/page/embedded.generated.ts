@@ -3552,7 +3552,7 @@ import { link, note, pageOf, pager, stateMark, table } from "./widgets.js";
  */
 const COLUMNS = [
   ["Name", "name", (w) => w.name, (w) => link(href("tasks", "", { worker: w.address }), w.name)],
-  ["Status", "status", (w) => w.status, (w) => w.status],
+  ["Status", "status", statusOf, statusOf],
   ["Threads", "threads", (w) => w.threads, (w) => number(w.threads)],
   ["Tasks", "tasks", (w) => w.processing, taskCounts],
   ["Work assigned", "work", (w) => w.occupancy, (w) => seconds(w.occupancy)],
@@ -3631,6 +3631,11 @@ export function noWorkersText({ departed }) {
 export function taskCounts({ processing, running }) {
   const next = processing - running;
   return \`\${number(running)} running\${next > 0 ? \`, \${number(next)} next in line\` : ""}\`;
+}
+
+/** @param {ShownWorker} worker */
+function statusOf({ status, isRelayed }) {
+  return isRelayed ? \`\${status}, relayed\` : status;
 }
 
 /** @param {ShownWorker} worker */
