@@ -1,9 +1,10 @@
 /**
  * Simulated connections. Messages are encoded to bytes when written, arrive in order after random delays, and
- * are decoded again. A connection can be cut, silently dead, or slow.
+ * are decoded again. A connection can be cut, silently dead, or slow. The messages of a multiplexed channel
+ * travel on its carrier, and share that one's order and faults.
  */
 
-import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
+import type { Channels, Comm, HandshakeInfo } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { handshakeInfo } from "../../comm/core/handshake.ts";
 import { VERSION } from "../../internal/versions.ts";
@@ -11,6 +12,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
+import { VirtualChannels } from "./virtual_channels.ts";
 import { isBatch } from "./trace_format.ts";
 import type { SimulatedProcess } from "./simulated_process.ts";
 import type { World } from "./world.ts";
@@ -30,12 +32,17 @@ const KERNEL_SECONDS_MOST = 20;
 /** Number of unanswered keep-alive probes after which the kernel closes a connection of a Deno process. */
 const PROBES = 10;
 
+/** Bytes of the header of a channel's record. */
+const RECORD_BYTES = 8;
+
 const LIMITS = decodeLimits({ forms: COMPACT_FORMS });
 
 /** Decides how the network delays, blocks or alters messages. */
 export interface Traffic {
   /** Virtual time and randomness. */
   readonly world: World;
+  /** Whether connections can be multiplexed, which the relay needs. Default: false. */
+  readonly hasChannels?: boolean;
   /** Returns the seconds that a message of `bytes` bytes takes to arrive. */
   delay(from: SimulatedProcess, to: SimulatedProcess | undefined, bytes: number): number;
   /** Whether two roles are partitioned. Messages are held back meanwhile, as TCP would retransmit them. */
@@ -48,18 +55,26 @@ export interface Traffic {
   losesEnd(comm: VirtualComm): boolean;
 }
 
-/** A message in flight. */
-interface InFlight {
-  readonly at: number;
-  /** The encoded message; null marks the end of the connection. */
+/** What travels on a connection. */
+interface Parcel {
+  /** The encoded message. Null marks the end of the connection or channel; no frames open a channel. */
   readonly frames: readonly Uint8Array[] | null;
+  /** The receiving end of the channel, if the parcel belongs to one. */
+  readonly channel?: VirtualComm;
+}
+
+/** A parcel in flight. */
+interface InFlight extends Parcel {
+  readonly at: number;
 }
 
 /** One end of a simulated connection. */
 export class VirtualComm implements Comm {
   readonly localAddress: Address;
-  readonly peerAddress: Address;
-  readonly peerInfo: HandshakeInfo;
+  peerAddress: Address;
+  peerInfo: HandshakeInfo;
+  readonly carrier: VirtualComm | undefined;
+  readonly startMultiplexing?: (accept?: (channel: Comm) => void) => Channels;
   readonly peerLimits = UNLIMITED;
   /** The role that owns this end. */
   readonly role: SimulatedProcess;
@@ -68,11 +83,15 @@ export class VirtualComm implements Comm {
   readonly #isSlow: boolean;
   /** The other end. */
   #peer: VirtualComm = this;
+  /** The comm to which the relay forwards this end's messages. */
+  #spliced: VirtualComm | undefined;
   /** Messages in flight to this end. */
   #coming: InFlight[] = [];
   #lastAt = 0;
   /** Messages to this end that a partition holds back. */
-  #held: (readonly Uint8Array[] | null)[] = [];
+  #held: Parcel[] = [];
+  /** This end's channels, once it multiplexes or the peer has opened one. */
+  #channels: VirtualChannels | undefined;
   /** Messages received but not yet read. An `Error` stands for a message that could not be decoded. */
   #inbox: unknown[] = [];
   #reader: PromiseWithResolvers<unknown> | undefined;
@@ -98,12 +117,14 @@ export class VirtualComm implements Comm {
     peerAddress: Address,
     isSlow: boolean,
     silence: number | undefined,
+    carrier?: VirtualComm,
   ) {
+    this.carrier = carrier;
     this.#traffic = traffic;
     this.role = role;
     this.localAddress = localAddress;
     this.peerAddress = peerAddress;
-    this.peerInfo = infoOf(
+    this.peerInfo = carrier?.peerInfo ?? infoOf(
       role,
       peer,
       handshakeInfo(peerAddress, localAddress, null, {
@@ -113,7 +134,9 @@ export class VirtualComm implements Comm {
       }),
     );
     this.#isSlow = isSlow;
+    if (carrier !== undefined) return;
     role.comms.add(this);
+    if (traffic.hasChannels === true) this.startMultiplexing = (accept) => this.#multiplex(accept);
   }
 
   /** Creates both ends of a connection: the dialling end, and the end listening at `address`. */
@@ -159,9 +182,24 @@ export class VirtualComm implements Comm {
     return this.#ended === undefined && (this.#isMute || this.#peer.closed || this.#peer.role.isDead);
   }
 
+  /** Whether this end carries channels. */
+  get isCarrier(): boolean {
+    return this.#channels !== undefined;
+  }
+
+  /** This end of the connection on which the messages travel. */
+  get #line(): VirtualComm {
+    return this.carrier ?? this;
+  }
+
   /** The other end. */
   get other(): VirtualComm {
     return this.#peer;
+  }
+
+  /** The end that reads this end's messages, beyond the relay if there is one. */
+  get farEnd(): VirtualComm {
+    return this.#peer.#spliced?.other ?? this.#peer;
   }
 
   /** The role that owns the other end. */
@@ -205,9 +243,11 @@ export class VirtualComm implements Comm {
   }
 
   #send(frames: readonly Uint8Array[]): Promise<void> {
-    const bytes = frames.reduce((sum, frame) => sum + frame.byteLength, 0);
-    if (!this.#isMute) this.#peer.#expect(frames);
-    const isTaken = this.#isMute ? this.#queued + bytes < BUFFER : !this.#isSlow;
+    if (this.#line.closed) return Promise.reject(this.#fail("was closed with its carrier"));
+    const bytes = bytesOf(frames);
+    const isMute = this.#line.#isMute;
+    this.#post(frames);
+    const isTaken = isMute ? this.#queued + bytes < BUFFER : !this.#isSlow;
     if (isTaken) {
       this.#sent += bytes;
       return Promise.resolve();
@@ -215,14 +255,67 @@ export class VirtualComm implements Comm {
     const written = Promise.withResolvers<void>();
     this.#writes.add(written);
     this.#queued += bytes;
-    if (!this.#isMute) {
-      this.#later(this.#peer.#untilLast, () => this.#written(written, bytes));
-    }
+    if (!isMute) this.#later(this.#peer.#line.#untilLast, () => this.#written(written, bytes));
     return written.promise;
   }
 
+  /** Sends a parcel to the other end. */
+  #post(frames: Parcel["frames"]): void {
+    const line = this.#line;
+    if (line.#isMute || line.closed) return;
+    line.#peer.#expect(line === this ? { frames } : { frames, channel: this.#peer });
+  }
+
+  #multiplex(accept: ((channel: Comm) => void) | undefined): Channels {
+    if (this.#isOver) this.#fail("was closed by the peer");
+    if (this.#ended !== undefined) throw this.#ended;
+    const channels = this.#ownChannels();
+    channels.start(accept);
+    return channels;
+  }
+
+  #ownChannels(): VirtualChannels {
+    return this.#channels ??= new VirtualChannels(this, () => {
+      const [ours, theirs] = [this.#newChannel(), this.#peer.#newChannel()];
+      ours.#peer = theirs;
+      theirs.#peer = ours;
+      ours.#post([]);
+      return ours;
+    });
+  }
+
+  #newChannel(): VirtualComm {
+    const { role, peerRole, localAddress, peerAddress } = this;
+    return new VirtualComm(
+      this.#traffic,
+      role,
+      peerRole,
+      localAddress,
+      peerAddress,
+      this.#isSlow,
+      undefined,
+      this,
+    );
+  }
+
+  async splice(other: Comm): Promise<void> {
+    if (other instanceof VirtualComm) [this.#spliced, other.#spliced] = [other, this];
+    const forward = async (from: Comm, to: Comm) => {
+      for (;;) await to.write(await from.read());
+    };
+    await Promise.race([forward(this, other), forward(other, this)]).catch(() => {}); // either end has closed
+    await Promise.all([this.close(), other.close()]);
+  }
+
+  redirect({ address, info }: { readonly address: Address; readonly info: HandshakeInfo }): Comm {
+    this.peerAddress = address;
+    this.peerInfo = info;
+    this.#writesStream = false;
+    return this;
+  }
+
   #written(written: PromiseWithResolvers<void>, bytes: number): void {
-    if (this.#isMute || !this.#writes.delete(written)) return;
+    if (this.#line.#isMute || !this.#writes.delete(written)) return;
     this.#queued -= bytes;
     this.#sent += bytes;
     written.resolve();
@@ -253,6 +346,7 @@ export class VirtualComm implements Comm {
 
   /** Breaks the connection: some of the messages in flight arrive, then both ends see it close. */
   cut(): void {
+    if (this.carrier !== undefined) return this.carrier.cut();
     if (this.#ended !== undefined || this.role.isDead) return;
     this.#traffic.world.note(`${this.#name()} is cut`);
     const { random } = this.#traffic.world;
@@ -286,22 +380,23 @@ export class VirtualComm implements Comm {
 
   /** Simulates one keep-alive probe. Closes the connection after `PROBES` unanswered ones. */
   sendKeepAliveProbe(): void {
+    if (this.carrier !== undefined) return this.carrier.sendKeepAliveProbe();
     const isSilent = this.#isMute || this.#traffic.isCut(this.role, this.peerRole);
     if (isSilent && ++this.#probes === PROBES) this.#fail("timed out");
   }
 
-  /** Schedules the arrival of a message at this end; null stands for the end of the connection. */
-  #expect(frames: readonly Uint8Array[] | null): void {
+  /** Schedules the arrival of a parcel at this end. */
+  #expect(parcel: Parcel): void {
     if (this.#isMute || this.#ended !== undefined) return;
     if (this.#traffic.isCut(this.peerRole, this.role)) {
-      this.#held.push(frames);
+      this.#held.push(parcel);
       return;
     }
     const { world } = this.#traffic;
-    const bytes = frames?.reduce((sum, frame) => sum + frame.byteLength, 0) ?? 0;
+    const bytes = bytesOf(parcel.frames);
     const at = Math.max(this.#lastAt, world.now + this.#traffic.delay(this.peerRole, this.role, bytes));
     this.#lastAt = at;
-    this.#coming.push({ at, frames });
+    this.#coming.push({ ...parcel, at });
     this.#later(at - world.now, () => this.#arrive());
   }
 
@@ -309,7 +404,7 @@ export class VirtualComm implements Comm {
   sendAgain(): void {
     const held = this.#held;
     this.#held = [];
-    for (const frames of held) this.#expect(frames);
+    for (const parcel of held) this.#expect(parcel);
   }
 
   /** Seconds until the last message in flight to this end arrives. */
@@ -323,7 +418,7 @@ export class VirtualComm implements Comm {
     const heldArrive = Math.max(count - this.#coming.length, 0);
     if (this.#held.length > heldArrive) this.#held.length = heldArrive;
     if (this.#coming.length > count) this.#coming.length = count;
-    this.#expect(null);
+    this.#expect({ frames: null });
   }
 
   #later(seconds: number, run: () => void): void {
@@ -338,18 +433,26 @@ export class VirtualComm implements Comm {
     const { world } = this.#traffic;
     while ((this.#coming[0]?.at ?? Infinity) <= world.now && this.#ended === undefined) {
       const parcel = this.#coming.shift();
-      if (parcel !== undefined) this.#take(parcel.frames);
+      if (parcel?.channel !== undefined) this.#takeFor(parcel.channel, parcel.frames);
+      else if (parcel !== undefined) this.#take(parcel.frames);
     }
+  }
+
+  #takeFor(channel: VirtualComm, frames: Parcel["frames"]): void {
+    this.#received += RECORD_BYTES + bytesOf(frames);
+    if (frames?.length === 0) this.#ownChannels().admit(channel);
+    else if (!channel.closed) channel.#take(frames);
   }
 
   #take(frames: readonly Uint8Array[] | null): void {
     if (frames === null) {
       this.#isOver = true;
       this.#coming = [];
-      if (this.#reader !== undefined) this.#fail("was closed by the peer");
+      this.#line.#channels?.forget(this);
+      if (this.#reader !== undefined || this.isCarrier) this.#fail("was closed by the peer");
       return;
     }
-    this.#received += frames.reduce((sum, frame) => sum + frame.byteLength, 0);
+    this.#received += bytesOf(frames);
     const message = decoded(frames);
     if (isBatch(message)) this.#isStream = true;
     this.#traffic.arrived(this, message);
@@ -367,7 +470,9 @@ export class VirtualComm implements Comm {
 
   /** Closes this end. The peer sees the close after the first `count` messages in flight. */
   #end(how: string, count: number, reason?: CommClosed): void {
+    if (this.carrier !== undefined) this.#post(null); // first, because a retired carrier closes with its last channel
     this.#fail(how, reason);
+    if (this.carrier !== undefined) return;
     const peer = this.#peer;
     if (this.#traffic.losesEnd(this)) peer.#becomeMute();
     else peer.#expectEnd(count);
@@ -385,12 +490,20 @@ export class VirtualComm implements Comm {
     for (const written of this.#writes) written.reject(ended);
     this.#writes.clear();
     this.#queued = 0;
+    if (this.carrier !== undefined) this.carrier.#channels?.forget(this);
+    for (const channel of this.#channels?.end(this.#isOver ? undefined : ended) ?? []) {
+      if (channel instanceof VirtualComm) channel.#fail("was closed with its carrier");
+    }
     return ended;
   }
 
   #name(): string {
     return `${this.role.name}-${this.#peer.role.name}`;
   }
+}
+
+function bytesOf(frames: Parcel["frames"]): number {
+  return frames?.reduce((sum, frame) => sum + frame.byteLength, 0) ?? 0;
 }
 
 /** Decodes a message. Returns the error if decoding fails. */

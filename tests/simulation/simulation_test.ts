@@ -82,6 +82,12 @@ for (const { what, options, tested } of SERIES) {
   });
 }
 
+Deno.test("Simulation relays workers, and breaks their tunnels", async () => {
+  const profile = { relayed: 1, relayFaults: 0.5, pythonShare: 0, latency: 0.0003, firstMap: 10 };
+  const { relayedWorkers, relayFaults } = await runSimulation({ seed: 1, profile });
+  assert(relayedWorkers >= 2 && relayFaults >= 2, `${relayedWorkers} workers, ${relayFaults} faults`);
+});
+
 Deno.test("Simulation finds nothing wrong with a thousand workers of both languages", async () => {
   const profile = { pythonShare: 0.3, churn: 0.5, pauses: 2, graphFailures: 0, firstMap: 1000, breadth: 4 };
   const { transitions } = await runSimulation({ seed: 4, steps: 15, workers: 1000, profile });

@@ -48,21 +48,26 @@ const started = performance.now();
 let events = 0;
 let transitions = 0;
 let digest = "";
-const outages = { crashes: 0, crashesInRecovery: 0, closes: 0 };
+const counts = { crashes: 0, crashesInRecovery: 0, closes: 0, relayedWorkers: 0, relayFaults: 0 };
 try {
   for (let run = 0; run < runs; run++) {
     const report = await runSimulation({ seed: seed + run, steps, workers, profile });
     events += report.events;
     transitions += report.transitions;
     digest = report.digest;
-    for (const name of ["crashes", "crashesInRecovery", "closes"] as const) outages[name] += report[name];
+    for (const name of Object.keys(counts) as (keyof typeof counts)[]) counts[name] += report[name];
   }
   const seconds = (performance.now() - started) / 1000;
   printLine(
     `${runs} schedules from seed ${seed} in ${seconds.toFixed(1)} s, ${(runs / seconds).toPrecision(3)}/s: ` +
       `${events} events, ${transitions} transitions, nothing wrong; record of the last: ${digest}`,
   );
-  const { crashes, crashesInRecovery, closes } = outages;
+  const { crashes, crashesInRecovery, closes, relayedWorkers, relayFaults } = counts;
+  if (relayedWorkers > 0) {
+    printLine(
+      `${relayedWorkers} relayed workers; ${relayFaults} broken tunnels and connections to the relay`,
+    );
+  }
   if (crashes > 0) {
     printLine(
       `${crashes} scheduler crashes, ${crashesInRecovery} during recovery; ${closes} graceful restarts`,

@@ -11,7 +11,7 @@ import type { SimulatedProcess } from "../../../testing/world/simulated_process.
 import type { Parts } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import type { Faults } from "../../../testing/world/virtual_network.ts";
-import type { World } from "../../../testing/world/world.ts";
+import { check, type World } from "../../../testing/world/world.ts";
 
 /** Sees what passes the network. */
 export interface Observer {
@@ -31,6 +31,9 @@ type Trouble = "none" | "lonely" | "mute";
 /** The faults of one run. */
 export class RandomFaults implements Faults {
   readonly world: World;
+  readonly hasChannels: boolean;
+  /** Workers that nobody can dial, with what becomes of an attempt. */
+  readonly firewalls: Map<SimulatedProcess, "is refused" | "is not answered"> = new Map();
   /** Who watches. */
   observer: Observer | undefined;
   /** Whether no more faults are made. */
@@ -44,6 +47,7 @@ export class RandomFaults implements Faults {
     this.world = world;
     this.#profile = profile;
     this.#parts = parts;
+    this.hasChannels = profile.relayed > 0;
   }
 
   delay(): number {
@@ -56,6 +60,9 @@ export class RandomFaults implements Faults {
 
   alter(from: VirtualComm, message: unknown): unknown {
     const { role, peerRole } = from;
+    check(role.emulation === undefined || !isRecord(message) || message["op"] !== "relay", () => {
+      return `${role.name} was given the address of a relayed worker, which Python can't dial`;
+    });
     if (isBatch(message)) {
       const batch: unknown[] = message.flatMap((one) => this.#alterOne(role, peerRole, one));
       this.observer?.sent(role, peerRole, batch);
@@ -88,6 +95,8 @@ export class RandomFaults implements Faults {
   }
 
   dial(from: SimulatedProcess, to: SimulatedProcess): "works" | "is refused" | "is not answered" {
+    const firewall = this.firewalls.get(to);
+    if (firewall !== undefined) return firewall;
     if (to.kind !== "worker" || from.kind === "scheduler") return "works";
     if (this.#troubleOf(to) === "lonely") return "is refused";
     if (!this.#happens(this.#profile.gatherFailures * 0.5)) return "works";

@@ -1,7 +1,7 @@
 /** Fault profiles: how often each kind of fault occurs in a run. */
 
 import { Config } from "../../../runtime/config/config.ts";
-import { Random } from "../../../internal/random.ts";
+import { Random, seedOf } from "../../../internal/random.ts";
 
 /** How bad things are in a run. Chances are between 0 and 1. */
 export interface Profile {
@@ -40,6 +40,10 @@ export interface Profile {
   readonly transferIncomingBytesLimit: number;
   /** Share of workers that only the scheduler can reach, or that never give a result, also in peace. */
   readonly unreachable: number;
+  /** Share of TypeScript workers that accept no connections, and are reached through the relay. */
+  readonly relayed: number;
+  /** Chance that a tunnel, or a connection to the relay, breaks at a step. Needs `relayed`. */
+  readonly relayFaults: number;
   /** Share of workers, programs and tasks that are Python's. */
   readonly pythonShare: number;
   /** Chance that a Python worker can't turn graphs into tasks. */
@@ -83,6 +87,15 @@ export function makeProfile(random: Random, changes: Partial<Profile>): Profile 
   return profile.pythonShare > 0 ? { ...profile, unreachable: 0 } : profile;
 }
 
+/** Returns how much a run uses the relay. It has a lot of its own, so that it changes no other run. */
+export function relayByLot(seed: number): Partial<Profile> {
+  const random = new Random(seedOf(`relay ${seed}`));
+  return {
+    relayed: random.chance(0.2) ? random.pick([0.3, 0.6, 1]) : 0,
+    relayFaults: random.pick([0, 0.1, 0.3]),
+  };
+}
+
 /** Reads changes to a profile, such as `"churn=1,latency=0.03"`. */
 export function parseProfile(text: string): Partial<Profile> {
   const names = Object.keys(profileByLot(new Random(0)));
@@ -119,6 +132,8 @@ function profileByLot(random: Random): Profile {
     transferMessageBytesLimit: random.pick([50_000_000, 50_000_000, 2000]),
     transferIncomingBytesLimit: random.pick([Infinity, Infinity, 3000]),
     unreachable: sometimes(0.2, 0.7),
+    relayed: 0,
+    relayFaults: 0,
     pythonShare: sometimes(0.5, 1),
     graphFailures: sometimes(0.3, 0.5),
     sharing: sometimes(0.4, 0.5),

@@ -24,7 +24,7 @@ export class Gifts {
 
   /** An answer came on a link: its reader knows what became of the values that it gave there. */
   answered(comm: VirtualComm): void {
-    for (const gift of this.#all) if (gift.comm === comm.other) gift.comm = null;
+    for (const gift of this.#all) if (gift.comm?.farEnd === comm) gift.comm = null;
   }
 
   /** Whether anything was ever given to a worker at this address. */

@@ -72,6 +72,18 @@ export const SERIES: readonly Series[] = [
     last: 100,
   },
   {
+    what: "with relayed workers, whose tunnels break",
+    options: { profile: { relayed: 0.6, relayFaults: 0.3 } },
+    tested: 25,
+    last: 100,
+  },
+  {
+    what: "with relayed workers, if a scheduler with a journal crashes",
+    options: { profile: { relayed: 0.6, journal: 1 } },
+    tested: 10,
+    last: 40,
+  },
+  {
     what: "with side effects and random results",
     options: { steps: 80, profile: { impure: 0.8, churn: 0.7 } },
     tested: 50,

@@ -19,7 +19,15 @@ import {
 import { Commons } from "./shared_primitives.ts";
 import { type Observer, RandomFaults } from "./faults.ts";
 import { Gifts } from "./scattered_values.ts";
-import { absenceOf, configOf, makeProfile, type Profile, profileFor, pythonConfigOf } from "./profile.ts";
+import {
+  absenceOf,
+  configOf,
+  makeProfile,
+  type Profile,
+  profileFor,
+  pythonConfigOf,
+  relayByLot,
+} from "./profile.ts";
 import { type Handle, Program } from "./program.ts";
 import { SimulatedProcess } from "../../../testing/world/simulated_process.ts";
 import { SchedulerMember } from "./scheduler_member.ts";
@@ -77,6 +85,10 @@ export interface SimulationReport extends Readonly<OutageCounts> {
   readonly events: number;
   /** Transitions of the scheduler, since its last start. */
   readonly transitions: number;
+  /** Workers that took a relayed address. */
+  readonly relayedWorkers: number;
+  /** Tunnels and connections to the relay that were broken on purpose. */
+  readonly relayFaults: number;
 }
 
 /** Returns the command line that repeats a run. */
@@ -142,11 +154,13 @@ export class Simulation {
   /** Undefined without a journal. */
   readonly #outages: Outages | undefined;
   #workerCount = 0;
+  #relayedWorkers = 0;
+  #relayFaults = 0;
 
   /** A cluster that has not started. */
   constructor({ seed, steps = 40, parts = new Parts(), profile, onRecord, workers }: SimulationOptions) {
     const world = new World(seed);
-    const changes = { ...workers !== undefined && profileFor(workers), ...profile };
+    const changes = { ...relayByLot(seed), ...workers !== undefined && profileFor(workers), ...profile };
     const mixed = makeProfile(world.random, changes);
     this.#steps = steps;
     this.#size = workers;
@@ -233,6 +247,8 @@ export class Simulation {
     return {
       digest: world.digest,
       events: world.events,
+      relayedWorkers: this.#relayedWorkers,
+      relayFaults: this.#relayFaults,
       transitions: this.#scheduler.state.view.tasks.transitionCount,
       ...this.#outages?.counts ?? { crashes: 0, crashesInRecovery: 0, closes: 0 },
     };
@@ -245,11 +261,14 @@ export class Simulation {
     else await this.#waits.during(this.#scheduler.start());
     const count = this.#size ?? 2 + world.random.below(2);
     for (let i = 0; i < count; i++) this.#addWorker(i % HOSTS, Math.floor(i / HOSTS));
+    // The failing dial to a relayed worker takes longer than all steps of a run.
+    if (this.#faults.firewalls.size > 0) await this.#awaitStarts();
     await this.#submitFirstMap(this.#addProgram());
     if (this.#setting.profile.sharing > 0 && journal !== undefined) this.#addProgram();
     for (let step = 0; step < this.#steps; step++) {
       await this.#waits.pass(world.random.chance(0.3) ? 0 : world.delay(0.01));
       this.#act();
+      this.#breakRelay();
       if (this.#outages !== undefined) await this.#outages.step();
     }
     await this.#outages?.finish();
@@ -321,12 +340,17 @@ export class Simulation {
     }
   }
 
+  /** Waits until the workers and programs that were just added have started. */
+  async #awaitStarts(): Promise<void> {
+    await this.#waits.pass(0); // lets the roles schedule their first events
+    await this.#waits.until(() => this.#isSettled());
+  }
+
   /** Gives the workers the profile's `firstMap`, if it has one. */
   async #submitFirstMap(program: Program): Promise<void> {
     const { catalogue, profile } = this.#setting;
     if (profile.firstMap === 0) return;
-    await this.#waits.pass(0); // lets the roles schedule their first events
-    await this.#waits.until(() => this.#isSettled());
+    await this.#awaitStarts();
     program.submit(catalogue.makeMap(profile.firstMap), {}, 1);
   }
 
@@ -560,6 +584,17 @@ export class Simulation {
     this.#trouble(worker, () => worker.breakConnection(random.chance(0.3)));
   }
 
+  /** Breaks a tunnel, or a caller's connection to the relay. That is no reason to lose a worker. */
+  #breakRelay(): void {
+    const { world: { random }, profile } = this.#setting;
+    if (profile.relayed === 0 || !random.chance(profile.relayFaults)) return;
+    const carriers = [...this.#scheduler.role.comms].filter(({ isCarrier }) => isCarrier);
+    if (carriers.length === 0) return;
+    this.#relayFaults++;
+    if (random.chance(0.3)) random.pick(carriers).goMute();
+    else random.pick(carriers).cut();
+  }
+
   /** Whatever is done to a worker may end it in a way that the scheduler does not expect. */
   #trouble(worker: WorkerMember, what: () => void): void {
     worker.isTroubled = true;
@@ -617,21 +652,30 @@ export class Simulation {
     place = this.#setting.world.random.below(PORTS),
     runtime = this.#anyRuntime(),
   ): void {
-    const { world } = this.#setting;
-    const port = this.#setting.isPeaceful ? 2000 + this.#workerCount : 1000 + place;
+    const { world, profile: { relayed }, isPeaceful } = this.#setting;
+    const port = isPeaceful ? 2000 + this.#workerCount : 1000 + place;
     const address = `tcp://10.0.0.${host}:${port}` as Address;
     // News of a value that a worker was given may arrive when another one has its address: not made up here.
     if (this.#workers.has(address) || this.#gifts.hasWorker(address)) return;
     this.#workerCount++;
+    // Those that join in peace must meet the restrictions to their hosts, which a relayed address does not.
+    const isRelayed = relayed > 0 && runtime === "deno" && !isPeaceful && world.random.chance(relayed);
     const member = new WorkerMember(this.#setting, {
       host: `10.0.0.${host}`,
       port,
       runtime,
-      name: world.random.chance(0.5) ? address : `worker-${this.#workerCount}`,
+      name: !isRelayed && world.random.chance(0.5) ? address : `worker-${this.#workerCount}`,
       nthreads: 1 + world.random.below(3),
       slowness: world.random.chance(0.2) ? 20 : 1,
+      isRelayed,
+      onRelayed: (moved, before) => {
+        this.#relayedWorkers++;
+        if (this.#workers.get(before) !== moved) return;
+        this.#workers.delete(before);
+        this.#workers.set(moved.address, moved);
+      },
       onGone: (gone) => {
-        if (this.#workers.get(address) === gone) this.#workers.delete(address);
+        if (this.#workers.get(gone.address) === gone) this.#workers.delete(gone.address);
         if (!this.#setting.isPeaceful) return;
         // Somebody takes its place, unless the run ends meanwhile.
         world.schedule(1, () => {
@@ -639,6 +683,9 @@ export class Simulation {
         });
       },
     });
+    if (isRelayed) {
+      this.#faults.firewalls.set(member.role, world.random.pick(["is refused", "is not answered"]));
+    }
     this.#workers.set(address, member);
     this.#members.set(member.role, member);
   }

@@ -32,14 +32,18 @@ export interface WorkerMemberOptions {
   readonly nthreads: number;
   /** How many times slower than others it is. */
   readonly slowness: number;
+  /** Whether it is behind a firewall. Default: false. */
+  readonly isRelayed?: boolean;
+  /** It has taken a relayed address in place of `before`. */
+  readonly onRelayed?: (member: WorkerMember, before: Address) => void;
   /** It can't be reached any more. */
   readonly onGone: (member: WorkerMember) => void;
 }
 
 /** One worker, from its start to its end. */
 export class WorkerMember {
-  /** Contact address. */
-  readonly address: Address;
+  /** Contact address. It changes once if the scheduler can't dial it. */
+  address: Address;
   /** What it runs on. */
   readonly role: SimulatedProcess;
   /** Results. */
@@ -82,9 +86,9 @@ export class WorkerMember {
     return this.#options.runtime;
   }
 
-  /** Whether it is one of this runtime on this machine. */
+  /** Whether it is one of this runtime that is known by the address of this machine. */
   isAt(host: string, runtime: Runtime): boolean {
-    return this.#options.host === host && this.runtime === runtime;
+    return this.#options.host === host && this.runtime === runtime && this.#options.isRelayed !== true;
   }
 
   /** Whether the scheduler may have known it. */
@@ -173,6 +177,9 @@ export class WorkerMember {
 
   #makeState(options: ConstructorParameters<typeof WorkerState>[0]): WorkerState {
     const { parts, profile, world } = this.#setting;
+    const before = this.address;
+    this.address = options.address;
+    if (this.address !== before) this.#options.onRelayed?.(this, before);
     const state = parts.makeWorker({
       ...options,
       validate: true,
