@@ -9,6 +9,7 @@ import { exponentialBackoff } from "../../internal/async/retry.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { RELAY_OPERATIONS } from "../../protocol/messages/requests/relay.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Comm, Listener } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";
@@ -108,6 +109,7 @@ export class Tunnel implements Listener {
       timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
     }));
     const { error } = await call(comm, RELAY_OPERATIONS.open_tunnel, this.#parts.own, signal);
+    if (error === undefined) await comm.write(CONFIRMATION);
     const channels = error === undefined ? comm.startMultiplexing?.((one) => this.#accept(one)) : undefined;
     if (channels === undefined) {
       throw new DistributedError("REGISTER", `"${comm.peerAddress}" refuses to relay: ${error}`);

@@ -13,7 +13,7 @@ import { testOperations } from "../../tests/support/network/test_operations.ts";
 import { TcpProxy } from "../../tests/support/network/tcp_proxy.ts";
 import { call } from "./send_recv.ts";
 import { Server, type ServerOptions } from "./server.ts";
-import { SharedConnections } from "./shared_connections.ts";
+import { SharedConnections, type SharingOptions } from "./shared_connections.ts";
 
 /** Fires the timers that are currently set. */
 function passTime({ timers }: ManualClock): void {
@@ -21,7 +21,11 @@ function passTime({ timers }: ManualClock): void {
 }
 
 /** An echo server, and `SharedConnections` to it that record each connection they open. */
-async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof SCHEMES = "tls") {
+async function start(
+  options: Partial<ServerOptions> = {},
+  scheme: keyof typeof SCHEMES = "tls",
+  sharing: SharingOptions = {},
+) {
   const sides = await sidesOf(scheme);
   const operations = testOperations({ echo: ({ data }) => data });
   const server = new Server({ name: "Scheduler", operations, takesChannels: true, ...options });
@@ -33,7 +37,7 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
     connections.push(comm);
     return comm;
   };
-  const shared = new SharedConnections({ connect: dial }, clock);
+  const shared = new SharedConnections({ connect: dial }, clock, sharing);
   return {
     server,
     clock,
@@ -78,6 +82,42 @@ Deno.test("SharedConnections dials again after a while, and closes the old conne
   await old.close();
   const asking = await peer.open();
   while (peer.server.comms().size > 3) await echo(asking, 0);
+});
+
+Deno.test("SharedConnections with keepsUsed keeps one connection for as long as it has channels", async () => {
+  await using peer = await start({}, "tls", { keepsUsed: true });
+  const first = await peer.open();
+  peer.passTime();
+  const second = await peer.open();
+  assertEquals([await echo(second, 1), peer.connections.length], [1, 1]);
+  for (const comm of [first, second]) comm.abort();
+  peer.passTime();
+  assertEquals([await echo(await peer.open(), 2), peer.connections.length], [2, 2]);
+});
+
+Deno.test("Comm.splice forwards both ways with back-pressure, and passes on a close", async () => {
+  const operations = testOperations({
+    echo: ({ data }) => data,
+    async forward(_request, comm) {
+      const next = await target.open();
+      await comm.write(null);
+      await comm.splice?.(next);
+    },
+    async flood(_request, comm) {
+      for (; written < 100; written++) await comm.write(new Uint8Array(2 ** 20).fill(written));
+      await comm.close();
+    },
+  });
+  let written = 0;
+  await using target = await start({ operations });
+  await using relay = await start({ operations });
+  const [comm, other] = [await relay.open(), await relay.open()];
+  await call(comm, untyped("forward"), {});
+  await comm.write({ op: "flood" });
+  for (let i = 0; i < 500; i++) await echo(other, i); // time enough to forward most of it
+  assert(written < 10, `${written} MiB were written, and none read`);
+  for (let i = 0; i < 100; i++) assertEquals((await comm.read() as Uint8Array).at(-1), i);
+  await assertRejects(() => comm.read(), CommClosed, "closed by the peer");
 });
 
 Deno.test("SharedConnections drops a stalled connection once all its channels were aborted", async () => {

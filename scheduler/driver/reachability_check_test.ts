@@ -34,6 +34,6 @@ Deno.test("contactFailure reports the underlying connect error, whatever the con
   );
   assertMatch(
     reason ?? "",
-    /can't reach the worker at its contact address "tcp:\/\/127\.0\.0\.1:9".*refused/i,
+    /connect to "tcp:\/\/127\.0\.0\.1:9".*refused/i,
   );
 });

@@ -30,6 +30,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "storage/requests.ts TransientError",
     "worker/executor/reschedule.ts InputsSkipped",
     "worker/registration/scheduler_connection.ts Restarted",
+    "worker/registration/scheduler_stream.ts RelayOffered",
   ],
   "is matched by its code, which the manual lists": ["security/tls_errors.ts TlsRefusedError"],
   "becomes an exit code or a status of HTTP": [

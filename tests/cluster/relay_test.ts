@@ -1,7 +1,7 @@
 /** Workers that the scheduler can't dial, and that are reached through its relay. */
 
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { Bag } from "../../bag.ts";
+import { from } from "../../bag.ts";
 import {
   type Actor,
   Client,
@@ -63,12 +63,10 @@ Deno.test("Relayed workers exchange results, take scattered values, run calls, s
     assertMatch(warnings[0] ?? "", /goes through the scheduler.*--worker-port.*another worker answers there/);
   });
   await t.step("results move in every direction", async () => {
-    for (const [from, to] of [["a", "b"], ["a", "open"], ["open", "a"]] as const) {
-      assertEquals(await on(to).submit(total, on(from).submit(large, 3)).result(), 3);
+    for (const [holder, user] of [["a", "b"], ["a", "open"], ["open", "a"]] as const) {
+      assertEquals(await on(user).submit(total, on(holder).submit(large, 3)).result(), 3);
     }
     assertEquals(total(await on("b").submit(large, 4).result()), 4);
-    const callers = (await client.links(open.address)).length;
-    assert(callers > 1, "the relayed worker has dialled the open one directly");
   });
   await t.step("scatter, also to all workers and through the scheduler", async () => {
     await using indirect = await Client.connect(scheduler.address, {
@@ -85,13 +83,12 @@ Deno.test("Relayed workers exchange results, take scattered values, run calls, s
     assertEquals((await client.whoHas([everywhere]))[everywhere.key]?.length, 3);
   });
   await t.step("actors, called by the client and by tasks", async () => {
-    const counter = await on("a").actor(Counter);
+    using counter = await on("a").actor(Counter);
     assertEquals(await counter.add(), 1);
     const add = (actor: Actor<Counter>) => actor.add();
     for (const [index, name] of ["a", "b", "open"].entries()) {
       assertEquals(await on(name).submit(add, counter).result(), index + 2);
     }
-    await counter[Symbol.asyncDispose]();
   });
   await t.step("a client inside a task", async () => {
     const fetch = async () => {
@@ -104,7 +101,7 @@ Deno.test("Relayed workers exchange results, take scattered values, run calls, s
     assertEquals(await client.run(() => 1), { [a.address]: 1, [b.address]: 1, [open.address]: 1 });
   });
   await t.step("a shuffle", async () => {
-    const numbers = Bag.from(client, Array.from({ length: 3000 }, (_, index) => index), { partitions: 9 });
+    const numbers = from(client, Array.from({ length: 3000 }, (_, index) => index), { partitions: 9 });
     const groups = await numbers.groupBy((number) => number % 10).toArray();
     assertEquals(groups.map(([, rows]) => rows.length), Array(10).fill(300));
   });

@@ -12,6 +12,9 @@ const config = new Config();
 const trusting = config.with({ "distributed.scheduler.verify-contact-address": false }, "a test");
 /** For dials that must fail: they take as long. */
 const impatient = config.with({ "distributed.comm.timeouts.connect": "5s" }, "a test");
+/** Turns the relay off. */
+const refusing = (settings: Config) =>
+  settings.with({ "distributed.scheduler.blocked-handlers": ["relay"] }, "a test");
 /** Where nobody listens. */
 const NOWHERE = "tls://127.0.0.1:9";
 
@@ -28,9 +31,9 @@ async function isDone(client: Client, future: Future<unknown>): Promise<void> {
   while (future.status === "pending") await client.whoHas([future]);
 }
 
-Deno.test("A worker that is unreachable at its address is refused, with the reason and advice", async () => {
+Deno.test("Without the relay, an unreachable worker is refused, with the reason and advice", async () => {
   const security = await (await TestCa.make()).security();
-  await using scheduler = await start(security, impatient);
+  await using scheduler = await start(security, refusing(impatient));
   const worker = {
     security,
     config,
@@ -48,9 +51,9 @@ Deno.test("A worker that is unreachable at its address is refused, with the reas
   assertEquals(scheduler.identity().nWorkers, 0);
 });
 
-Deno.test("A worker is refused if a different worker answers at its address", async () => {
+Deno.test("Without the relay, a worker is refused if a different worker answers at its address", async () => {
   const security = await (await TestCa.make()).security();
-  await using scheduler = await start(security, config);
+  await using scheduler = await start(security, refusing(config));
   const worker = { security, config, nthreads: 1 };
   await using other = await Worker.start(scheduler.address, { ...worker, name: "other" });
   await using proxy = new TcpProxy(other.address);

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
+import { isConnectionFailure } from "../../comm/core/errors.ts";
 import { handshakeInfo } from "../../comm/core/handshake.ts";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
@@ -13,9 +14,11 @@ import { CommAuthError, CommClosed, Config, Scheduler, type Security, Worker } f
 import { RELAY_OPERATIONS } from "../../protocol/messages/requests/relay.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
+import { decodeToken, tokenContext } from "../../security/join/token.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
 import { startDecoy } from "../support/network/relayed.ts";
+import { JoinPki } from "../support/pki/join_pki.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
 
 const config = new Config();
@@ -109,9 +112,7 @@ Deno.test("Revoking either end, at the scheduler or at the worker, closes relaye
     await revoke(caller);
     await untilClosed(comm);
     const again = pool.call(worker.address, ECHO, { data: 1 }, undefined, { timeout: 30_000, tries: 1 });
-    assert(
-      await again.then(() => false, (error) => error instanceof CommClosed || error.name === "TimeoutError"),
-    );
+    assert(isConnectionFailure(await assertRejects(() => again)));
   }
 });
 
@@ -124,4 +125,21 @@ Deno.test("A caller reaches all relayed workers over one connection, within the 
   assert(first.carrier !== undefined && first.carrier === second.carrier);
   const other = await poolOf(await pki.security("users"));
   await assertRejects(() => commTo(other, strict.address), CommClosed);
+});
+
+Deno.test("Without rules, a joined worker has only a worker's rights through the relay, and a token none", async () => {
+  using _log = new LogWatch();
+  await using stack = new AsyncDisposableStack();
+  const joinPki = await JoinPki.make();
+  const { security } = joinPki;
+  const { address } = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, security, config }));
+  const { options } = stack.use(await startDecoy(security));
+  const worker = stack.use(await Worker.start(address, { security, config, nthreads: 1, ...options }));
+  const joined = await loadCommOptions((await joinPki.joined()).security, "worker", config);
+  const pool = stack.use(new ConnectionPool({ ...joined, scheduler: address }));
+  await commTo(pool, worker.address);
+  await assertRejects(() => pool.call(worker.address, TERMINATE, {}), Error, "is a worker");
+  const context = await tokenContext(decodeToken(await joinPki.token(address)));
+  const ofToken = stack.use(new ConnectionPool({ context, scheduler: address }));
+  await assertRejects(() => commTo(ofToken, worker.address), CommAuthError, 'refuses "relay"');
 });

@@ -16,7 +16,10 @@ import {
 } from "../types/field_validators.ts";
 import { expecting, named, type Plain, WORKERS } from "../types/operation_table.ts";
 
-/** Worker or nanny → scheduler: turns this connection into a tunnel, on which the scheduler opens channels. */
+/**
+ * Worker or nanny → scheduler: turns this connection into a tunnel, on which the scheduler opens channels.
+ * The sender confirms the response, so that no record arrives together with it.
+ */
 export interface OpenTunnel extends Plain<"open_tunnel"> {
   /** The relayed address that the tunnel serves. */
   readonly address: Address;
@@ -78,8 +81,6 @@ export const RELAY_OPERATIONS = named({
       address: checkAddress(message, "address"),
       secret: checkName(message, "secret"),
     }),
-    // The confirmation tells the scheduler that the response has been read, so that records may follow it.
-    isConfirmed: ({ error }: RelayReply) => error === undefined,
   },
   "relay": {
     ...RESPONSE,

@@ -143,6 +143,9 @@ const EXPLANATIONS = kind(
 );
 const KEYS_BY_WORKER = kind(same({ a: ["x", "y"] }, { a: [] }, {}), [null, [], { a: "x" }, { a: [null] }]);
 const NUMBERS = kind(same({ a: 1 }, {}), [null, { a: "1" }]);
+const RELAY_REPLY = kind(same({}, { error: "e" }, { unavailable: "u" }), [null, { error: 1 }, {
+  unavailable: 1,
+}]);
 const LINKS = kind(same([], [{ peer: "a" }]), [null, {}, ["a"]]);
 
 /** Fields of each request of a role, and its reply. The compiler reports those that are missing. */
@@ -205,6 +208,8 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       ],
     ),
   ],
+  open_tunnel: [{ address: NAME, secret: NAME }, RELAY_REPLY],
+  relay: [{ address: NAME }, RELAY_REPLY],
   outer_hosts: [{}, kind(same(["10.0.0.5"], []), [null, "x", [1]])],
   register_nanny: [
     { address: NAME },

@@ -392,6 +392,13 @@ function ownMessages(): unknown[] {
     [{ op: "task-retried", key: "inc-1" }, { op: "adjust-heartbeat-interval", interval: 5 }],
     { op: "restart", timeout: 0, wait_for_workers: false },
     { op: "outer_hosts" },
+    {
+      op: "open_tunnel",
+      address: "tcp://a.2bb80d537b1da3e3.relay.invalid:9",
+      secret: "secret",
+      reply: false,
+    },
+    { op: "relay", address: "tcp://a.2bb80d537b1da3e3.relay.invalid:9", reply: false },
     // No machine has this directory, so nothing is started.
     { op: "submit_job", submission: "s", name: "n", ...NO_PROGRAM },
     { op: "start_job", ticket: { id: "0123abcd", secret: "s" }, ...NO_PROGRAM },
