@@ -55,6 +55,10 @@ export class Channel implements ByteStream {
   #credit = WINDOW_BYTES;
   /** The window of the peer's data. */
   #window = WINDOW_BYTES;
+  /** Number of bytes that were read since the window was last adapted. */
+  #keptUpBytes = 0;
+  /** Whether the reader has waited for data since the last credit. */
+  #hasWaited = false;
   readonly #unread = new UnreadBytes();
   /** Number of received bytes for which the peer has not been given new credit yet. */
   #held = 0;
@@ -93,6 +97,7 @@ export class Channel implements ByteStream {
     if (this.#broken !== undefined) return Promise.reject(this.#broken);
     if (this.#stage === "over") return Promise.resolve(null);
     this.#room = room;
+    this.#hasWaited = true;
     return (this.#reader = Promise.withResolvers()).promise;
   }
 
@@ -148,9 +153,7 @@ export class Channel implements ByteStream {
     if (this.#stage === "new") send(Kind.open, 0);
     this.#stage = "open";
     if (this.#hasCreditToGive) {
-      const growth = this.#growth();
-      send(Kind.credit, this.#freed + growth);
-      this.#window += growth;
+      send(Kind.credit, this.#freed + this.#resizeWindow());
       this.#held -= this.#freed;
       this.#freed = 0;
     }
@@ -167,12 +170,21 @@ export class Channel implements ByteStream {
   }
 
   /**
-   * Returns the bytes by which the window changes with the next credit. It doubles with each round trip while
-   * the reader waits for data, and shrinks while data waits for the reader.
+   * Adapts the window before credit is given, and returns the change in bytes. The window doubles with each
+   * round trip while the reader waits for data, and shrinks while data waits for the reader.
    */
-  #growth(): number {
-    if (this.#unread.length === 0) return Math.min(this.#freed, WINDOW_MAX_BYTES - this.#window);
-    return this.#unread.length > WINDOW_BYTES ? -Math.min(this.#freed, this.#window - WINDOW_BYTES) : 0;
+  #resizeWindow(): number {
+    const before = this.#window;
+    this.#keptUpBytes += this.#freed;
+    if (this.#unread.length > WINDOW_BYTES) {
+      this.#window = Math.max(before - this.#freed, WINDOW_BYTES);
+      this.#keptUpBytes = 0;
+    } else if (this.#hasWaited) {
+      this.#window = Math.min(before + this.#keptUpBytes, 2 * before, WINDOW_MAX_BYTES);
+      this.#keptUpBytes = 0;
+    }
+    this.#hasWaited = false;
+    return this.#window - before;
   }
 
   #takeSlice(send: OnRecord): void {

@@ -170,7 +170,9 @@ Deno.test("A channel's window grows while its reader keeps up, and shrinks when 
       const chunk = await reader.read();
       assert(chunk !== null && isSame(chunk, much.subarray(read, read += chunk.length)));
       if (isSlow) await nextTurn();
+      else near.open = nextTurn(); // the connection is slower than the reader
     }
+    await near.open;
     await nextTurn();
     return writer.sentBytes - read;
   };

@@ -1,9 +1,10 @@
 /** What a peer with another certificate may not do to the sessions and workers in a journal. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { LogWatch } from "../support/logs.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
@@ -69,8 +70,8 @@ Deno.test("A worker can neither remove an absent worker, nor claim its name or a
       listenAddress: "tls://127.0.0.1:0",
       contactAddress: absent.address,
     };
-    const register = async () => stack.use(await Worker.start(address, claim));
-    await assertRejects(register, Error, "another worker answers there");
+    await using claimant = await Worker.start(address, claim);
+    assert(isRelayed(claimant.address), claimant.address);
   });
   await t.step("its registration", async () => {
     const other = await poolOf("workers");

@@ -7,6 +7,7 @@ import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/a
 import { createPrivateKey, sign } from "node:crypto";
 import { connect } from "node:tls";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { checkConnection } from "../../cli/commands/check_connection.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
@@ -120,7 +121,7 @@ Deno.test("scheduler.ts keeps running when a worker points it to an impostor, an
     ...["--contact-address", `tls://127.0.0.1:${forger.port}`],
     ...certificates.flags("worker"),
   ]);
-  const [refusal = ""] = await scheduler.line(/Refused worker .*/);
+  const [refusal = ""] = await worker.line(/The scheduler can't reach this worker .*/);
   assertMatch(
     refusal,
     IS_TLS_STRICT ? UNVERIFIED_SERVER : /refused: a certificate of its chain can't be read/,
@@ -131,6 +132,7 @@ Deno.test("scheduler.ts keeps running when a worker points it to an impostor, an
     assertEquals((await rawDial(Number(port), claim)).received.length, 0);
   }
   await using client = await Client.connect(address, { security });
-  assertEquals((await client.schedulerInfo()).workers, {});
+  await client.waitForWorkers(1);
+  assertEquals(Object.keys((await client.schedulerInfo()).workers).map(isRelayed), [true]);
   assertNotMatch(scheduler.stderr + worker.stderr, /Uncaught/);
 });
