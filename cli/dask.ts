@@ -26,6 +26,10 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
         async () => (await import("./certs/create_certificates.ts")).createCertificates(args),
       ),
   },
+  token: {
+    about: "Creates a token with which workers join.",
+    run: (args) => runProgram("create", async () => (await import("./commands/token.ts")).createToken(args)),
+  },
   scheduler: {
     about: "Starts a scheduler.",
     run: (args) =>

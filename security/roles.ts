@@ -16,11 +16,16 @@ export const ROLE_FIELDS = {
 /** The `Security` fields with which a scheduler lets workers join. No other role reads them. */
 export const ISSUER_FIELDS = ["tlsWorkerIssuerCert", "tlsWorkerIssuerKey", "tlsTokenIssuerCert"] as const;
 
-/** Returns the fields of a `Security` record without the certificates and keys that `role` does not need. */
-export function forRole<Fields extends object>(security: Fields, role: TlsRole): Partial<Fields> {
+/** Returns the fields of a `Security` record without the certificates and keys that `roles` do not need. */
+export function forRole<Fields extends object>(
+  security: Fields,
+  ...roles: readonly TlsRole[]
+): Partial<Fields> {
   const others: readonly string[] = [
-    ...Object.entries(ROLE_FIELDS).flatMap(([name, { cert, key }]) => name === role ? [] : [cert, key]),
-    ...role === "scheduler" ? [] : ISSUER_FIELDS,
+    ...Object.entries(ROLE_FIELDS).flatMap(([name, { cert, key }]) =>
+      roles.includes(name as TlsRole) ? [] : [cert, key]
+    ),
+    ...roles.includes("scheduler") ? [] : ISSUER_FIELDS,
   ];
   return Object.fromEntries(Object.entries(security).filter(([field]) => !others.includes(field))) as Partial<
     Fields

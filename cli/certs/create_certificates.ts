@@ -4,14 +4,7 @@
  */
 
 import { isIP } from "node:net";
-import {
-  addressHostPort,
-  DEFAULT_PORT,
-  formatAddress,
-  isWildcard,
-  parseAddress,
-  withBrackets,
-} from "../../comm/core/address.ts";
+import { addressHostPort, DEFAULT_PORT } from "../../comm/core/address.ts";
 import { toHex } from "../../internal/bytes.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { needsDeno } from "../../internal/js_runtime_compat.ts";
@@ -22,7 +15,19 @@ import {
   type Pair,
 } from "../../security/material/certificate_authority.ts";
 import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
-import { textOf } from "../../security/material/pem.ts";
+import type { IssuerPairs } from "../../security/join/issuers.ts";
+import {
+  authorityOf,
+  checkPermissions,
+  exists,
+  filesOf,
+  type NewFile,
+  path,
+  readText,
+  writeFiles,
+} from "./certificate_folder.ts";
+import { createIssuers, issuersOf } from "./create_issuers.ts";
+import { tlsSchedulerAddress } from "../flags/tls_scheduler_address.ts";
 import {
   type AlternativeNames,
   type Names,
@@ -48,10 +53,13 @@ import {
   certificateIn,
   type Credentials,
   hasFingerprintRule,
+  hasIssuers,
   isRoleConfig,
+  ISSUERS,
   roleConfigText,
   withAddress,
   withCredentials,
+  withIssuers,
 } from "./role_config_file.ts";
 import { printText, VERSION } from "../program/run_as_process.ts";
 
@@ -78,6 +86,7 @@ const FLAGS: Flags = {
   uri: { type: "string", value: "URI", help: "URI in the certificate of --pair, such as a SPIFFE id" },
   dns: { type: "string", value: "NAME,…", help: "DNS names in the certificate of --pair" },
   ip: { type: "string", value: "ADDRESS,…", help: "IP addresses in the certificate of --pair" },
+  issuers: { type: "boolean", help: "Create only the issuers for joining by token, with the CA in DIR" },
   force: { type: "boolean", help: "Replace existing certificates, and keep their names and settings" },
   help: { type: "boolean", help: "Show this help and exit" },
   version: { type: "boolean", help: "Show the version and exit" },
@@ -98,11 +107,20 @@ export async function createCertificates(args: readonly string[]): Promise<undef
     throw new UsageError("the output folder for the certificates is missing, such as certs");
   }
   if (more !== undefined) throw new UsageError(`"${more}" is not expected: give only one folder`);
-  const days = wholeNumber("days", flags.text["days"] ?? "365", 1, 36_500);
   const force = flags.on["force"] === true;
+  if (flags.on["issuers"] === true) {
+    const given = Object.keys({ ...flags.text, ...flags.on });
+    const other = given.find((flag) =>
+      flag !== "issuers" && flag !== "force" && (flags.text[flag] ?? flags.on[flag]) !== undefined
+    );
+    if (other !== undefined) throw new UsageError(`--${other} does not apply to --issuers`);
+    checkPermissions(folder);
+    return void await createIssuers(folder, force);
+  }
+  const days = wholeNumber("days", flags.text["days"] ?? "365", 1, 36_500);
   const wanted = wantedPair(flags);
   const { address: given, name } = flags.text;
-  const address = given === undefined ? undefined : valueFrom("address", given, schedulerAddress);
+  const address = given === undefined ? undefined : valueFrom("address", given, tlsSchedulerAddress);
   checkPermissions(folder);
   if (wanted !== undefined) await createPair(folder, wanted, days, force);
   else {
@@ -161,7 +179,7 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
   for (const role of ROLES) texts.set(role, await readText(folder, `${role}.yaml`));
   const earlierAddress = texts.values().map((text = "") => isRoleConfig(text) ? addressIn(text) : undefined)
     .find((one) => one !== undefined);
-  const address = wanted.address ?? schedulerAddress(earlierAddress ?? LOOPBACK);
+  const address = wanted.address ?? tlsSchedulerAddress(earlierAddress ?? LOOPBACK);
   const earlier = new Map<string, Names | undefined>();
   for (const role of ROLES) earlier.set(pairs[role], await earlierNames(folder, pairs[role], `${role}.yaml`));
   const name = wanted.name ?? earlier.get(pairs.scheduler)?.subject.find(([type]) => type === "O")?.[1] ??
@@ -186,6 +204,11 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
     }
   }
 
+  // A scheduler that had no issuers does not begin to accept tokens.
+  const before = texts.get("scheduler");
+  const issuers = before === undefined || hasIssuers(before) ? await issuersOf(authority) : undefined;
+  for (const file of issuers?.files ?? []) files.push(file);
+
   const foreign: Role[] = [];
   for (const role of ROLES) {
     const text = configOfRole(
@@ -193,14 +216,14 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
       role,
       texts,
       credentials,
-      { ...wanted, address },
+      { ...wanted, address, issuers: issuers?.pairs },
       wanted.address !== undefined,
     );
     if (text === undefined) foreign.push(role);
     else files.push({ name: `${role}.yaml`, text, isSecret: true });
   }
   await writeFiles(folder, files, force);
-  printText(summary(folder, { days, address, pairs, foreign }));
+  printText(summary(folder, { days, address, pairs, foreign, issuers: issuers?.pairs }));
 }
 
 /**
@@ -215,17 +238,20 @@ function configOfRole(
   role: Role,
   texts: ReadonlyMap<Role, string | undefined>,
   credentials: Readonly<Record<Role, Credentials>>,
-  { address, pairs }: Pick<Made, "address" | "pairs">,
+  { address, pairs, issuers }: Pick<Made, "address" | "pairs" | "issuers">,
   isMoved: boolean,
 ): string | undefined {
   // Rules can't distinguish roles that share a certificate.
   const hasRules = ROLES.every((one) => pairs[one] !== SHARED[one]);
+  const completed = (text: string): string =>
+    (role === "scheduler" && issuers && withIssuers(text, issuers)) || text;
   const fresh = (hasRules: boolean) =>
-    roleConfigText({ role, address, credentials: credentials[role], hasRules });
+    completed(roleConfigText({ role, address, credentials: credentials[role], hasRules }));
   const earlier = texts.get(role);
   if (earlier === undefined) return fresh(hasRules);
   let text = isRoleConfig(earlier) ? withCredentials(earlier, role, credentials[role]) : undefined;
   if (text === undefined) return undefined;
+  text = completed(text);
   const file = path(folder)(`${role}.yaml`);
   const wasShared = isNamed(readCertificate(file, certificateIn(earlier, role)), SHARED[role]);
   if (!wasShared && pairs[role] === SHARED[role]) {
@@ -284,20 +310,6 @@ function isNamed(certificate: Certificate | undefined, name: string): boolean {
   return certificate?.subject.some(([type, value]) => type === "CN" && value === name) ?? false;
 }
 
-/** Returns the text of a file in `folder`; undefined if it does not exist. */
-async function readText(folder: string, name: string): Promise<string | undefined> {
-  const file = path(folder)(name);
-  return await exists(file) ? textOf(`"${file}"`, await Deno.readFile(file)) : undefined;
-}
-
-/** Completes a host, with or without a scheme and a port, to the address of a scheduler. */
-function schedulerAddress(text: string): string {
-  const { scheme, host, port = DEFAULT_PORT } = parseAddress(withBrackets(text), "tls");
-  const isHost = !isWildcard(host) && (isIP(host) !== 0 || /^[\w.-]+$/.test(host));
-  if (scheme === "tls" && isHost && port !== 0) return formatAddress(scheme, host, port);
-  throw new Error(`workers can't connect to "${text}" over TLS: give the scheduler's host, such as 10.0.0.5`);
-}
-
 /** Base name of the certificate and key files of each role. */
 type Pairs = Readonly<Record<Role, string>>;
 
@@ -331,6 +343,9 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
       `--pair must be a file name other than "ca" that has only letters, digits, ".", "_" and "-", not "${name}"`,
     );
   }
+  if (ISSUERS.some((issuer) => issuer === name.toLowerCase())) {
+    throw new UsageError(`"${name}" is the name of an issuer: replace those with --issuers --force`);
+  }
   const list = (value = ""): string[] =>
     value.split(",").map((one) => one.trim()).filter((one) => one !== "");
   const wrong = list(ip).find((one) => isIP(one) === 0);
@@ -351,41 +366,6 @@ function roleNamed(text: string, name: string): Role {
       text === name ? "" : `, not "${text}"`
     }: give the role that will use the certificate "${name}"`,
   );
-}
-
-interface NewFile {
-  readonly name: string;
-  readonly text: string;
-  readonly isSecret: boolean;
-}
-
-function filesOf(name: string, { cert, key }: Pair): NewFile[] {
-  return [
-    { name: `${name}.pem`, text: cert, isSecret: false },
-    { name: `${name}.key`, text: key, isSecret: true },
-  ];
-}
-
-/** Loads the CA that an earlier run wrote to `folder`. */
-async function authorityOf(folder: string, days: number): Promise<CertificateAuthority> {
-  const read = async (name: string): Promise<string> => {
-    try {
-      return await Deno.readTextFile(`${folder}/${name}`);
-    } catch (cause) {
-      throw new Error(
-        `Cannot read "${folder}/${name}", which is needed for signing: make a CA first, without --pair`,
-        { cause },
-      );
-    }
-  };
-  const [pem, key] = [await read("ca.pem"), await read("ca.key")];
-  try {
-    return await CertificateAuthority.load(pem, key, days);
-  } catch (cause) {
-    throw new Error(`Cannot sign with "${folder}/ca.pem" and "${folder}/ca.key": ${messageOf(cause)}`, {
-      cause,
-    });
-  }
 }
 
 /**
@@ -420,48 +400,6 @@ function tlsFlags(folder: string, name: string): string {
   return `--tls-ca-file ${at("ca.pem")} --tls-cert ${at(`${name}.pem`)} --tls-key ${at(`${name}.key`)}`;
 }
 
-function path(folder: string): (name: string) => string {
-  return (name) => `${folder.replace(/\/+$/, "")}/${name}`;
-}
-
-/** Throws if the permission to read or write `folder` is missing. Never prompts the user for it. */
-function checkPermissions(folder: string): void {
-  const missing = (["read", "write"] as const)
-    .filter((name) => Deno.permissions.querySync({ name, path: folder }).state !== "granted")
-    .map((name) => `--allow-${name}=${folder}`);
-  if (missing.length > 0) {
-    throw new Error(`Cannot make certificates in "${folder}": add ${missing.join(" ")}`);
-  }
-}
-
-async function writeFiles(folder: string, files: readonly NewFile[], force: boolean): Promise<void> {
-  await Deno.mkdir(folder, { recursive: true });
-  const present: string[] = [];
-  for (const { name } of files) if (await exists(`${folder}/${name}`)) present.push(name);
-  if (present.length > 0 && !force) {
-    throw new Error(
-      `Cannot make certificates in "${folder}": ${present.join(", ")} would be replaced; ` +
-        `choose another folder, or add --force`,
-    );
-  }
-  for (const { name, text, isSecret } of files) {
-    const path = `${folder}/${name}`;
-    // Delete an existing file first, because overwriting it would keep its old file mode.
-    if (present.includes(name)) await Deno.remove(path);
-    await Deno.writeTextFile(path, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
-  }
-}
-
-async function exists(path: string): Promise<boolean> {
-  try {
-    await Deno.lstat(path);
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
-  }
-}
-
 /** What was made for a new CA. */
 interface Made {
   readonly days: number;
@@ -469,10 +407,12 @@ interface Made {
   readonly pairs: Pairs;
   /** The roles that got no configuration file. */
   readonly foreign: readonly Role[];
+  /** The issuers for joining by token, if any were made. */
+  readonly issuers: IssuerPairs | undefined;
 }
 
 /** Returns what a new CA's files are for, and the commands that start the cluster. */
-function summary(folder: string, { days, address, pairs, foreign }: Made): string {
+function summary(folder: string, { days, address, pairs, foreign, issuers }: Made): string {
   const at = path(folder);
   const flagsOf = (role: Role) =>
     foreign.includes(role)
@@ -492,6 +432,12 @@ function summary(folder: string, { days, address, pairs, foreign }: Made): strin
   const machines = host === LOOPBACK
     ? "The address is this machine's. For a cluster on several machines, give --address HOST."
     : "Copy each file to the machines of its role.";
+  const joining = issuers === undefined || foreign.includes("scheduler") ? "" : `
+Or let a worker join with a token, and without worker.yaml:
+
+  ${commandLine("token")} ${flagsOf("scheduler")} --output token
+  ${commandLine("worker")} --join token
+`;
   return `Made certificates in ${folder}, for ${days === 1 ? "1 day" : `${days} days`}; the CA holds for ${
     days * CA_LIFETIMES
   } days.
@@ -501,7 +447,7 @@ ca.key signs more certificates: keep it off the machines of the cluster.
 
   ${commandLine("scheduler")} ${flagsOf("scheduler")}${portFlag}
   ${commandLine("worker")} ${flagsOf("worker")}
-
+${joining}
 In a program:
 
   await using client = await Client.connect(${connect});

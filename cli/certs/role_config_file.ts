@@ -3,6 +3,7 @@
  * certificate and key, in Dask's format.
  */
 
+import type { IssuerPairs } from "../../security/join/issuers.ts";
 import type { TlsRole } from "../../security/roles.ts";
 import type { Certificate } from "../../security/x509/certificate.ts";
 import { hexFingerprints } from "../../security/x509/malleable_signatures.ts";
@@ -45,8 +46,10 @@ distributed:
   comm:
     require-encryption: true
     tls:
-${block("      ", "ca-file", credentials)}      ${role}:
-${block("        ", "cert", credentials)}${block("        ", "key", credentials)}${hasRules ? RULES : ""}`;
+${block("      ", "ca-file", credentials["ca-file"])}      ${role}:
+${block("        ", "cert", credentials.cert)}${block("        ", "key", credentials.key)}${
+    hasRules ? RULES : ""
+  }`;
 }
 
 /**
@@ -55,22 +58,64 @@ ${block("        ", "cert", credentials)}${block("        ", "key", credentials)
  * exactly one PEM block for each of the three settings.
  */
 export function withCredentials(text: string, role: TlsRole, credentials: Credentials): string | undefined {
-  const found: string[] = [];
-  let section = "";
-  const replaced = text.replaceAll("\r\n", "\n").replace(
-    /^ +(scheduler|worker|client):|^( +)(ca-file|cert|key): \|\n(?:\2 +.*(?:\n|$))+/gm,
-    (match, heading: string | undefined, indent: string, name: keyof Credentials) => {
-      section = heading ?? section;
-      if (heading !== undefined || (name !== "ca-file" && section !== role)) return match;
-      found.push(name);
-      return block(indent, name, credentials);
-    },
+  const { replaced, found } = replaceBlocks(
+    text,
+    (section, name) => name === "ca-file" || section === role ? credentials[name] : undefined,
   );
   return found.sort().join() === "ca-file,cert,key" ? replaced : undefined;
 }
 
-/** Returns the certificate of `role` in a role's file, as PEM. Default: the first role's. */
-export function certificateIn(text: string, role?: TlsRole): string | undefined {
+/** The names of the issuers for joining: their sections in a scheduler's file, and their own files. */
+export const ISSUERS = ["worker-issuer", "token-issuer"] as const;
+
+/** Whether a scheduler's file has settings for issuers. */
+export function hasIssuers(text: string): boolean {
+  return /^[^#\n]*\b(?:worker|token)-issuer["']?:/m.test(text);
+}
+
+/**
+ * Adds issuers to a scheduler's file, or replaces those that it has. A token issuer's key that the user has
+ * removed stays out. Returns undefined if the file has no place for them, or has them in another form than
+ * PEM blocks.
+ */
+export function withIssuers(text: string, { worker, token }: IssuerPairs): string | undefined {
+  const pairs = new Map([["worker-issuer", worker], ["token-issuer", token]]);
+  const { replaced, found } = replaceBlocks(
+    text,
+    (section, name) => name === "ca-file" ? undefined : pairs.get(section)?.[name],
+  );
+  if (hasIssuers(text)) return /^cert,cert,key(,key)?$/.test(found.sort().join()) ? replaced : undefined;
+  const added = replaced.replace(/^( +)ca-file:.*\n(?:\1 +.*\n)*/m, (caFile, indent: string) => {
+    const sections = [...pairs].map(([name, { cert, key }]) =>
+      `${indent}${name}:\n${block(`${indent}  `, "cert", cert)}${block(`${indent}  `, "key", key)}`
+    );
+    return caFile + sections.join("");
+  });
+  return added === replaced ? undefined : added;
+}
+
+/** Replaces the PEM blocks for which `pemOf` has a text, and lists the names of their settings. */
+function replaceBlocks(
+  text: string,
+  pemOf: (section: string, name: keyof Credentials) => string | undefined,
+): { readonly replaced: string; readonly found: string[] } {
+  const found: string[] = [];
+  let section = "";
+  const replaced = text.replaceAll("\r\n", "\n").replace(
+    /^ +(scheduler|worker|client|\w+-issuer):|^( +)(ca-file|cert|key): \|\n(?:\2 +.*(?:\n|$))+/gm,
+    (match, heading: string | undefined, indent: string, name: keyof Credentials) => {
+      section = heading ?? section;
+      const pem = heading === undefined ? pemOf(section, name) : undefined;
+      if (pem === undefined) return match;
+      found.push(name);
+      return block(indent, name, pem);
+    },
+  );
+  return { replaced, found };
+}
+
+/** Returns the certificate of `role`, or of an issuer, in a role's file, as PEM. Default: the first role's. */
+export function certificateIn(text: string, role?: TlsRole | typeof ISSUERS[number]): string | undefined {
   const pattern = new RegExp(
     `^ +${role ?? "\\w+"}:\\s+cert: \\|\\s+(-+BEGIN CERTIFICATE[^]*?END CERTIFICATE-+)`,
     "m",
@@ -98,7 +143,7 @@ export function withAddress(text: string, address: string): string {
 }
 
 /** Returns one setting as a literal block of YAML. */
-function block(indent: string, name: keyof Credentials, credentials: Credentials): string {
-  const lines = credentials[name].split("\n").map((line) => line.trim()).filter((line) => line !== "");
+function block(indent: string, name: keyof Credentials, pem: string): string {
+  const lines = pem.split("\n").map((line) => line.trim()).filter((line) => line !== "");
   return `${indent}${name}: |\n${lines.map((line) => `${indent}  ${line}\n`).join("")}`;
 }

@@ -92,7 +92,8 @@ export function securityMetrics(
     gauge(
       "certificate_expiry_timestamp_seconds",
       "When certificates expire: the role's own, and those of the CAs that it trusts",
-      [end("own", certificate), ...ca.map((one) => end("ca", one))],
+      // A joined worker's certificate always expires within days, so it would only set off alerts.
+      [...certificate.auto_renewed ? [] : [end("own", certificate)], ...ca.map((one) => end("ca", one))],
     ),
     counter("certificate_reloads", "Number of times that certificates were read again", reloads),
     counter("refused_peers", "Peers that were refused", samplesBy("reason", { ...refused })),

@@ -8,7 +8,10 @@
 
 import { joinUris, newJoinId } from "../join_ids.ts";
 import { CLOCK_SKEW_MS, loadSigner, type Pair } from "../material/certificate_authority.ts";
+import { SecurityError } from "../material/errors.ts";
+import { parseCertificate } from "../x509/certificate.ts";
 import { keyPem, makeCertificate, makeKeys } from "../x509/issue_certificate.ts";
+import { nameConstraintsFault } from "../x509/path_validation.ts";
 
 /** New issuers, with their keys. */
 export interface IssuerPairs {
@@ -38,6 +41,9 @@ export async function makeIssuers(root: Pair): Promise<IssuerPairs> {
     publicKey: workerKeys.publicKey,
     issuer,
   });
+  if (nameConstraintsFault([parseCertificate(worker), certificate]) !== undefined) {
+    throw new SecurityError("The CA's name constraints forbid URIs, which hold the ids of joined workers");
+  }
   const name = [["CN", `tokens of ${id}`]] as const;
   const token = await makeCertificate({
     ...common,

@@ -1,7 +1,7 @@
 /** Signs the certificates of a worker that joins or renews. The scheduler chooses all of their names. */
 
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
-import { joinUris, newWorkerId } from "../join_ids.ts";
+import { issuerCopyUri, joinUris, newWorkerId } from "../join_ids.ts";
 import { TlsContext } from "../live/tls_context.ts";
 import { CLOCK_SKEW_MS, loadSigner, type Pair, type Signer } from "../material/certificate_authority.ts";
 import { SecurityError } from "../material/errors.ts";
@@ -53,7 +53,10 @@ export async function signRequest(
   const sign = async (kind: "worker" | "client"): Promise<string> =>
     await makeCertificate({
       subject: [["OU", kind], ["CN", id]],
-      uris: joinUris(kind, id, requester.allowSubmit),
+      uris: [
+        ...joinUris(kind, id, requester.allowSubmit),
+        ...kind === "worker" ? [issuerCopyUri(certificate)] : [],
+      ],
       usages: kind === "worker" ? ["serverAuth", "clientAuth"] : ["clientAuth"],
       validFrom: new Date(now - CLOCK_SKEW_MS),
       validTo,

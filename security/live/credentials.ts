@@ -221,6 +221,7 @@ function detailsOf(certificate: Certificate, now: number): CertificateFacts {
     subject: nameText(certificate.subject),
     fingerprint256: fingerprint256(certificate.raw),
     valid_to: certificate.validTo.toISOString(),
+    ...isShortLived(certificate) && { auto_renewed: true as const },
   };
   cachedDetails.set(certificate, details);
   return { ...details, days_left: daysLeft(certificate.validTo, now) };

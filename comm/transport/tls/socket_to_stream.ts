@@ -15,6 +15,7 @@ import { admit, type PeerTerms } from "../../../security/live/verify_peer.ts";
 import { TlsContext } from "../../../security/live/tls_context.ts";
 import type { TlsInfo } from "../../../security/tls_session_info.ts";
 import { certificatePem } from "../../../security/material/pem.ts";
+import { issuerCopyIn } from "../../../security/join_ids.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
@@ -151,8 +152,9 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
 }
 
 /**
- * Returns the certificates that a peer presented. Bun exposes only the leaf, so there our own intermediates
- * are used as a guess for the rest of the chain. A wrong guess is harmless, because the path is verified.
+ * Returns the certificates that a peer presented. Bun exposes only the leaf, so there the rest of the chain
+ * is guessed: the copy of its issuer that a joined worker's certificate has, and our own intermediates. A
+ * wrong guess is harmless, because the path is verified.
  */
 export function presentedBy(
   socket: TLSSocket,
@@ -162,7 +164,8 @@ export function presentedBy(
   const { linked } = shown;
   if (runtime.name !== "Bun" || !(linked instanceof Object && "raw" in linked)) return shown;
   if (!(linked.raw instanceof Uint8Array)) return shown;
-  return { sent: [linked.raw, ...intermediates.map(({ raw }) => raw)], linked, isGuess: true };
+  const guesses = [issuerCopyIn(linked.raw), ...intermediates.map(({ raw }) => raw)];
+  return { sent: [linked.raw, ...guesses.filter((raw) => raw !== undefined)], linked, isGuess: true };
 }
 
 /**

@@ -196,6 +196,8 @@ export interface CertificateFacts {
   readonly valid_to: string;
   /** Whole days until the certificate expires; negative afterwards. */
   readonly days_left: number;
+  /** Set for the certificate of a joined worker, which renews it without help. */
+  readonly auto_renewed?: true;
 }
 
 /** A connection or request that a server refused. */
