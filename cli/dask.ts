@@ -26,10 +26,6 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
         async () => (await import("./certs/create_certificates.ts")).createCertificates(args),
       ),
   },
-  token: {
-    about: "Creates a token with which workers join.",
-    run: (args) => runProgram("create", async () => (await import("./commands/token.ts")).createToken(args)),
-  },
   scheduler: {
     about: "Starts a scheduler.",
     run: (args) =>
@@ -39,6 +35,10 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
     about: "Starts workers.",
     run: (args) =>
       runRole("worker", async (_, stop) => (await import("./worker.ts")).startWorkers(args, stop)),
+  },
+  token: {
+    about: "Creates a token with which workers join.",
+    run: (args) => runProgram("create", async () => (await import("./commands/token.ts")).createToken(args)),
   },
   journal: {
     about: "Shows what is in a scheduler's journal.",

@@ -271,6 +271,10 @@ Deno.test("security/create --shared generates one certificate and key for all ro
       "cluster.key",
       "cluster.pem",
       "scheduler.yaml",
+      "token-issuer.key",
+      "token-issuer.pem",
+      "worker-issuer.key",
+      "worker-issuer.pem",
       "worker.yaml",
     ]);
     const [cert, key] = [`${folder}/cluster.pem`, `${folder}/cluster.key`];
