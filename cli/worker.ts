@@ -28,11 +28,13 @@ import { commandLine } from "./program/command_name.ts";
 import { CONFIG_FLAGS, roleConfigFromFlags } from "./flags/config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./flags/host_flags.ts";
 import { httpFlags, httpFromFlags } from "./flags/http_flags.ts";
+import { JOIN_FLAGS, joinFromFlags, refuseTokenArguments } from "./flags/join_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./flags/pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./flags/preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./program/run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./flags/scheduler_address.ts";
-import { securityFromFlags, TLS_FLAGS } from "./flags/security_flags.ts";
+import { securityFromFlags, securityOfFlags, TLS_FLAGS } from "./flags/security_flags.ts";
+import { codeOf } from "../internal/errors.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 
 /**
@@ -43,6 +45,7 @@ const [WORKERS_MAX, THREADS_MAX, TASKS_MAX] = [1024, 1024, 1000];
 
 /** The worker's flags, including Dask's unsupported ones. */
 export const WORKER_FLAGS: Flags = {
+  ...JOIN_FLAGS,
   host: {
     type: "string",
     value: "HOST",
@@ -192,7 +195,8 @@ export const WORKER_FLAGS: Flags = {
 };
 
 const ABOUT =
-  "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.";
+  "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.\n" +
+  "With --join, they need neither ADDRESS nor certificates.";
 
 /**
  * Starts workers from a command line. Returns `undefined` after `--help` or `--version`.
@@ -203,6 +207,7 @@ export async function startWorkers(
   args: readonly string[],
   signal?: AbortSignal,
 ): Promise<RunningRole | undefined> {
+  await refuseTokenArguments(args);
   const flags = parseFlags(args, WORKER_FLAGS);
   if (flags.on["help"] === true) {
     return void printText(helpText(`${commandLine("worker")} [OPTIONS] ADDRESS`, ABOUT, WORKER_FLAGS));
@@ -214,9 +219,10 @@ export async function startWorkers(
   const { "memory-limit": memoryLimit, "local-directory": localDirectory, resources } = flags.text;
   const { count, nthreads } = sizesFromFlags(flags, coreCount());
   const config = roleConfigFromFlags("worker", flags);
-  const security = securityFromFlags("worker", flags, config);
+  const joining = await joinFromFlags(flags);
+  const security = joining ? securityOfFlags("worker", flags) : securityFromFlags("worker", flags, config);
   const { given, rest } = argumentsOf(flags);
-  const { address, schedulerFile } = schedulerFromFlags(flags, config, given);
+  const { address, schedulerFile } = joining ? { address: given } : schedulerFromFlags(flags, config, given);
   if (count > 1 && host !== undefined && host !== withoutPort(host) && !host.endsWith(":0")) {
     throw new UsageError(
       `--host specifies a single port, which ${count} workers (--nworkers) can't share: give a range of ports with --worker-port`,
@@ -239,6 +245,7 @@ export async function startWorkers(
     ...localDirectory !== undefined && { localDirectory },
     ...resources !== undefined && { resources: resourcesFrom(resources) },
     ...deathTimeout !== undefined && { deathTimeout: durationMs("death-timeout", deathTimeout) },
+    ...joining,
     ...lifetimeFromFlags(flags),
     ...preloadFromFlags(flags, rest),
     ...executorFromFlags(flags),
@@ -485,9 +492,16 @@ function together<T extends Member>(
   };
 }
 
-/** Resolves when all workers have finished. If one fails, closes the others and throws its error. */
+/**
+ * Resolves when all workers have finished. If one fails, closes the others and throws its error. A revocation
+ * concerns only one worker, so its error is thrown once the others have finished too.
+ */
 async function untilAllEnded(members: readonly Member[]): Promise<void> {
+  const unlessRevoked = (error: unknown) => {
+    if (codeOf(error) !== "CERTIFICATE_REVOKED") throw error;
+  };
   try {
+    await Promise.all(members.map((member) => member.finished.catch(unlessRevoked)));
     await Promise.all(members.map((member) => member.finished));
   } catch (error) {
     await Promise.all(members.map((member) => member.close()));

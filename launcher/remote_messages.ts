@@ -15,10 +15,21 @@ import { WORKER_OPTIONS, type WorkerOptions } from "../worker/driver/options.ts"
 /** Options of a remote scheduler: those that are plain data and not set by the cluster. */
 export type RemoteSchedulerOptions = Omit<SchedulerOptions, "config" | "plugins" | "security" | "signal">;
 /** Options of a remote worker: those that are plain data and not set by the cluster. */
-export type RemoteWorkerOptions = Omit<WorkerOptions, "config" | "plugins" | "security" | "signal">;
+export type RemoteWorkerOptions = Omit<
+  WorkerOptions,
+  "config" | "plugins" | "security" | "signal" | "join" | "identityDirectory"
+>;
 
 const { config: _c1, plugins: _p1, security: _s1, signal: _a1, ...FOR_SCHEDULERS } = SCHEDULER_OPTIONS;
-const { config: _c2, plugins: _p2, security: _s2, signal: _a2, ...FOR_WORKERS } = WORKER_OPTIONS;
+const {
+  config: _c2,
+  plugins: _p2,
+  security: _s2,
+  signal: _a2,
+  join: _j,
+  identityDirectory: _i,
+  ...FOR_WORKERS
+} = WORKER_OPTIONS;
 
 /** Validators for {@linkcode RemoteSchedulerOptions}. */
 export const REMOTE_SCHEDULER_OPTIONS: Validators<RemoteSchedulerOptions> = FOR_SCHEDULERS;

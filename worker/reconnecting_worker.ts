@@ -3,6 +3,7 @@
  * again as a new worker. Each registration gets a new `WorkerShell`.
  */
 
+import { systemPlatform } from "../comm/core/injected_dependencies.ts";
 import { startWithRetries } from "../comm/core/startup_retry.ts";
 import { configOf, reloadConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
@@ -15,6 +16,10 @@ import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/opentelemetry_api.ts";
 import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
 import { WorkerCredentials } from "./driver/worker_credentials.ts";
+import type { JoinedCredentials } from "./join/joined_credentials.ts";
+import type { Membership } from "./join/membership.ts";
+import { startMembership } from "./join/start_membership.ts";
+import type { ClusterTrust } from "../protocol/messages/requests/joining.ts";
 import type { WorkerHttp } from "./worker_http.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
@@ -43,13 +48,23 @@ const CONCLUSIVE_MS = 3000;
 interface SharedResources {
   readonly http: WorkerHttp | undefined;
   readonly credentials: WorkerCredentials;
+  /** Undefined unless the worker has joined by token, and has no nanny. */
+  readonly membership: Membership | undefined;
+}
+
+/** What a worker takes over from its nanny. */
+export interface Inherited {
+  /** The certificates, if the nanny has joined by token. The nanny renews them. */
+  readonly joined?: JoinedCredentials | undefined;
+  /** What the scheduler last said that it trusts. */
+  readonly trust?: ClusterTrust | undefined;
 }
 
 /** A worker that survives the loss of its scheduler. */
 export class ReconnectingWorker {
   /**
    * Resolves when the worker has closed on request. Rejects if it failed, or could not reconnect to a
-   * scheduler (code `SCHEDULER_LOST`).
+   * scheduler (code `SCHEDULER_LOST`), or its certificate from a token is revoked or has expired.
    */
   readonly finished: Promise<void>;
   /** Called after each re-registration. The worker's and the scheduler's addresses may have changed. */
@@ -57,6 +72,9 @@ export class ReconnectingWorker {
   readonly #address: string | undefined;
   readonly #options: WorkerOptions;
   readonly #credentials: WorkerCredentials;
+  readonly #membership: Membership | undefined;
+  /** Set if the worker closes because its certificate from a token has expired. */
+  #expiry: Error | undefined;
   #shell: WorkerShell;
   readonly #parts: WorkerParts;
   readonly #clock: Clock;
@@ -72,8 +90,9 @@ export class ReconnectingWorker {
     parts: WorkerParts,
     shell: WorkerShell,
     lifetime: LifetimeOptions,
-    { http, credentials }: SharedResources,
+    { http, credentials, membership }: SharedResources,
   ) {
+    this.#membership = membership;
     this.#http = http;
     this.#credentials = credentials;
     this.#address = address;
@@ -88,20 +107,31 @@ export class ReconnectingWorker {
       this.#exporting.use(MetricsExporter.open(read, () => ({ worker: this.#shell.name })));
     }
     this.finished = this.#run();
+    void membership?.expired.then((error) => {
+      this.#expiry = error;
+      return this.close();
+    });
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
   }
 
   /** Starts a worker and registers it. Throws the same errors as `startWorkerShell`. */
   static async start(
-    address: string | undefined,
+    givenAddress: string | undefined,
     options: WorkerOptions,
     parts: WorkerParts = {},
+    inherited: Inherited = {},
   ): Promise<ReconnectingWorker> {
     const lifetime = lifetimeOf(options, configOf(options.config));
     const self: { worker?: ReconnectingWorker } = {};
     checkHttpOptions(options);
     await using stack = new AsyncDisposableStack();
-    const credentials = stack.use(await WorkerCredentials.load(options));
+    const membership = stack.use(
+      await startMembership(givenAddress, options, parts.platform ?? systemPlatform),
+    );
+    const joined = membership?.credentials ?? inherited.joined;
+    const address = joined?.identity.address ?? givenAddress;
+    const credentials = stack.use(await WorkerCredentials.load(options, joined));
+    if (inherited.trust !== undefined) credentials.receive(inherited.trust);
     const http = asksForHttp(options)
       ? await (await import("./worker_http.ts")).WorkerHttp.start(
         options,
@@ -134,7 +164,11 @@ export class ReconnectingWorker {
       },
     );
     http?.announce(shell.address);
-    self.worker = new ReconnectingWorker(address, options, all, shell, lifetime, { http, credentials });
+    self.worker = new ReconnectingWorker(address, options, all, shell, lifetime, {
+      http,
+      credentials,
+      membership,
+    });
     stack.move();
     return self.worker;
   }
@@ -184,11 +218,16 @@ export class ReconnectingWorker {
   async #run(): Promise<void> {
     try {
       await this.#runRegistrations();
+      if (this.#expiry !== undefined) throw this.#expiry;
     } finally {
       this.#lifetime[Symbol.dispose]();
       this.#exporting.dispose();
       this.#parts.monitor?.[Symbol.dispose]();
-      await Promise.all([this.#http?.close(), this.#credentials[Symbol.asyncDispose]()]);
+      await Promise.all([
+        this.#http?.close(),
+        this.#credentials[Symbol.asyncDispose](),
+        this.#membership?.[Symbol.asyncDispose](),
+      ]);
     }
   }
 

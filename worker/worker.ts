@@ -46,7 +46,8 @@ export class Worker implements AsyncDisposable {
    * If the connection to the scheduler breaks, the worker drops its tasks and results, and tries to register
    * as a new worker for `deathTimeout` (default: 30 s). If the scheduler has a journal, the worker keeps
    * them instead, and waits for five minutes by default. If no scheduler answers, this promise rejects with a
-   * {@linkcode DistributedError} whose `code` is `"SCHEDULER_LOST"`.
+   * {@linkcode DistributedError} whose `code` is `"SCHEDULER_LOST"`. A worker that joined by token also ends
+   * with `"CERTIFICATE_REVOKED"`, and with `"CERTIFICATE_EXPIRED"` if it could not renew in time.
    */
   readonly finished: Promise<void>;
   readonly #worker: ReconnectingWorker;
@@ -60,7 +61,7 @@ export class Worker implements AsyncDisposable {
    * Starts a worker and registers it with the scheduler at `address`.
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
-   * `schedulerFile`, else the setting `scheduler-address`.
+   * the token (`join`) or in `schedulerFile`, else the setting `scheduler-address`.
    * @throws {CommAuthError} If one side rejects the other's certificate.
    * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
    * @throws {SecurityError} If the certificates are unusable, or `requireEncryption` forbids plain text.

@@ -14,6 +14,7 @@ import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
 import { isRelayed } from "../protocol/messages/types/address.ts";
+import type { ClusterTrust } from "../protocol/messages/requests/joining.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/monitoring/cluster_info.ts";
 import {
@@ -26,7 +27,6 @@ import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import type { Server } from "../comm/rpc/server.ts";
-import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import type {
   ExecutionOutcome,
@@ -88,6 +88,8 @@ export interface WorkerParts {
   readonly replaceProcess?: () => void;
   /** Called at each registration, before the scheduler counts the worker as running. */
   readonly onRegistered?: (address: Address) => void;
+  /** Called with the scheduler's revocations and rules, once the worker has applied them. */
+  readonly onTrust?: (trust: ClusterTrust) => void;
   /**
    * Time to wait for a scheduler that has a journal. It is separate from the option `deathTimeout`, which
    * callers shorten to the time that is left for one start. Default: five minutes.
@@ -165,7 +167,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #share: ProcessShare | undefined;
   readonly #nanny: Address | null;
   readonly #onRegistered: WorkerParts["onRegistered"];
-  readonly #credentials: Credentials;
+  readonly #onTrust: WorkerParts["onTrust"];
+  readonly #credentials: WorkerCredentials;
   readonly #transfers: OutgoingTransfers;
   readonly #runThreads: ClientRunThreads;
   readonly #status: StatusReporter;
@@ -177,8 +180,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
   /**
-   * The error that `finished` rejects with when the worker has lost threads, or waited for a scheduler in
-   * vain.
+   * The error that `finished` rejects with when the worker has lost threads, is revoked, or waited for a
+   * scheduler in vain.
    */
   #exitError: Error | undefined;
 
@@ -200,11 +203,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       scheduler: comm.peerAddress,
       platform,
     });
-    this.#credentials = resources.credentials.own;
+    this.#credentials = resources.credentials;
     this.#transfers = resources.transfers;
     this.#runThreads = new ClientRunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
     this.#nanny = (isRelayed(resources.contact) ? parts.relayedNanny : undefined) ?? parts.nanny ?? null;
     this.#onRegistered = parts.onRegistered;
+    this.#onTrust = parts.onTrust;
     this.address = resources.contact;
     this.name = options.name ?? this.address;
     this.nthreads = executor.nthreads;
@@ -285,7 +289,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       state: this.#state,
       driver: this.driver,
       store: this.#store,
-      credentials: this.#credentials,
+      credentials: this.#credentials.own,
       usage: parts.usage ?? (() => usageWith(executor, this.#share?.usage())),
       tasksPerThread: resources.settings.tasksPerThread,
       resources: resources.settings.state.resources ?? {},
@@ -368,7 +372,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   security(): SecurityFacts | undefined {
-    return this.#credentials.facts();
+    return this.#credentials.own.facts();
   }
 
   /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */
@@ -448,6 +452,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         },
         onStatus: (status) => this.#status.setRequested(status),
         onEndProgram: (job) => this.jobs.end(job),
+        onTrust: (trust) => this.#applyTrust(trust),
         onRejoined: () => {
           this.#status.setRequested("running"); // the scheduler sends tasks from now on
           this.jobs.onRejoined();
@@ -457,6 +462,16 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
       this.#finish.reject(error);
     }
+    this.closeSoon();
+  }
+
+  #applyTrust(trust: ClusterTrust): void {
+    const revocation = this.#credentials.receive(trust);
+    this.#onTrust?.(trust);
+    if (revocation === undefined || this.#closing !== undefined) return;
+    logger.error(revocation.message);
+    this.#exitError ??= revocation;
+    this.scheduler.hangUp();
     this.closeSoon();
   }
 

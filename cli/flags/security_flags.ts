@@ -48,8 +48,29 @@ const CERTIFICATES = {
  */
 export function securityFromFlags(
   role: "scheduler" | "worker" | "client",
-  { text, on }: ParsedFlags,
+  flags: ParsedFlags,
   config: Config,
+): Security | undefined {
+  const given = securityOfFlags(role, flags);
+  const security = withConfigured(given ?? {}, config);
+  const missing = [
+    security.tlsCaFile === undefined && "--tls-ca-file",
+    security[CERTIFICATES[role]] === undefined && "--tls-cert",
+  ].filter((flag) => flag !== false);
+  if ((asksForTls(security) || security.requireEncryption === true) && missing.length > 0) {
+    throw new UsageError(
+      `TLS needs ${
+        missing.join(" and ")
+      } too: each process needs the certificate of the CA, and its own certificate signed by that CA`,
+    );
+  }
+  return given;
+}
+
+/** Like {@linkcode securityFromFlags}, but does not require a CA or a certificate. */
+export function securityOfFlags(
+  role: "scheduler" | "worker" | "client",
+  { text, on }: ParsedFlags,
 ): Security | undefined {
   const cert = text["tls-cert"];
   const key = text["tls-key"];
@@ -66,18 +87,6 @@ export function securityFromFlags(
     ...text["tls-crl-file"] !== undefined && { tlsCrlFile: text["tls-crl-file"] },
     ...on["require-encryption"] !== undefined && { requireEncryption: on["require-encryption"] },
   } satisfies Security;
-  const security = withConfigured(given, config);
-  const missing = [
-    security.tlsCaFile === undefined && "--tls-ca-file",
-    security[CERTIFICATES[role]] === undefined && "--tls-cert",
-  ].filter((flag) => flag !== false);
-  if ((asksForTls(security) || security.requireEncryption === true) && missing.length > 0) {
-    throw new UsageError(
-      `TLS needs ${
-        missing.join(" and ")
-      } too: each process needs the certificate of the CA, and its own certificate signed by that CA`,
-    );
-  }
   return Object.keys(given).length === 0 ? undefined : given;
 }
 

@@ -47,6 +47,8 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
   PLAIN_TEXT: 2,
   SCHEDULER_LOST: 3,
   CORES_LOST: 3,
+  CERTIFICATE_REVOKED: 3,
+  CERTIFICATE_EXPIRED: 3,
 };
 
 /**
@@ -61,7 +63,7 @@ const LASTING_FAULTS: ReadonlySet<string> = new Set([
 /**
  * Runs `start`, waits for the role to finish, and exits the process. Exit codes: 0 if it was asked to stop, 1
  * if it failed, 2 if the command line is invalid or a scheduler can never use its journal, 3 if a worker lost
- * its scheduler or its cores are held by tasks that can't be stopped.
+ * its scheduler or its certificate from a token, or its cores are held by tasks that can't be stopped.
  *
  * @param removeListeners Functions that remove the caller's signal listeners. While any listener remains,
  * signals don't terminate the process.

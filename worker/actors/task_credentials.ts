@@ -21,6 +21,8 @@ export class TaskCredentials implements AsyncDisposable {
   /** The options in use; undefined until a task needs them. */
   #chosen: CommOptions | undefined;
   #credentials: Credentials | undefined;
+  /** The ids that the scheduler has revoked. */
+  #revoked: readonly string[] = [];
   #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
@@ -74,9 +76,16 @@ export class TaskCredentials implements AsyncDisposable {
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await loadCommOptions(this.#security, "client", this.#config);
+    own.context?.receive({ revoked: this.#revoked });
     const commOptions = this.#chosen = { ...own, schedulerSni, route };
     if (!this.#closed) this.#credentials = new Credentials(commOptions.context);
     return commOptions;
+  }
+
+  /** Refuses the peers with these ids, which replace the earlier ones, and closes connections to them. */
+  revoke(revoked: readonly string[]): void {
+    this.#revoked = revoked;
+    if (this.#chosen !== this.#own) this.#chosen?.context?.receive({ revoked });
   }
 
   /** As {@linkcode Credentials.reload}. */

@@ -32,6 +32,7 @@ import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import type { Security } from "../../security/security.ts";
 import type { ExecutorOptions } from "../executor/executor.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from "./executor_selection.ts";
+import { JOIN_OPTIONS, type JoinOptions } from "../join/options.ts";
 import type { MemorySettings } from "../memory/worker_memory.ts";
 import type { WorkerStateOptions } from "../state/worker_state.ts";
 
@@ -81,6 +82,7 @@ function bytesOf(value: unknown): number {
 export const WORKER_OPTIONS: Validators<WorkerOptions> = {
   ...EXECUTOR_OPTIONS,
   ...HTTP_OPTIONS,
+  ...JOIN_OPTIONS,
   nthreads: THREADS,
   tasksPerThread: TASKS_PER_THREAD,
   localCluster: oneOf("threads", "processes"),
@@ -111,7 +113,7 @@ export const WORKER_OPTIONS: Validators<WorkerOptions> = {
 };
 
 /** Options of {@linkcode Worker.start}. Options that are not set are taken from `config`. */
-export interface WorkerOptions extends ExecutorChoice, HttpOptions {
+export interface WorkerOptions extends ExecutorChoice, HttpOptions, JoinOptions {
   /** Number of threads that run tasks. Default: the number of cores. */
   nthreads?: number;
   /**

@@ -15,6 +15,7 @@ import {
   type KeepResults,
   parseWorkerCommand,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
 import type { JobId } from "../../protocol/messages/monitoring/jobs.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Rejoin, Stimulus } from "../state/stimulus.ts";
@@ -50,6 +51,8 @@ export interface CommandEffects {
   readonly onEndProgram?: (job: JobId) => void;
   /** Called when the worker agrees with a restarted scheduler on its results and tasks. */
   readonly onRejoined?: () => void;
+  /** Called with the scheduler's revocations and rules, at registration and after each change. */
+  readonly onTrust?: (trust: ClusterTrust) => void;
 }
 
 /** What a restarted scheduler has listed so far. */
@@ -148,6 +151,7 @@ export class SchedulerCommands {
           this.#effects.onClose(command.reason);
           break;
         case "trust-changed":
+          this.#effects.onTrust?.(command.trust);
           break;
         case "close-stream":
           break; // handled by the stream's reader

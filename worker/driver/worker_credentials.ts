@@ -6,33 +6,46 @@
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
+import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
 import { configOf } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
 import { TaskCredentials } from "../actors/task_credentials.ts";
+import type { JoinedCredentials } from "../join/joined_credentials.ts";
 
-/** The credentials for a worker's own connections, and for connections that its tasks open. */
+/**
+ * The credentials for a worker's own connections, and for connections that its tasks open. They come from
+ * files, or from the scheduler if the worker has joined by token. A nanny has the same as its worker.
+ */
 export class WorkerCredentials implements AsyncDisposable {
   /** Options for the worker's own connections. */
   readonly commOptions: CommOptions;
   /** Keeps the worker's own certificates up to date. */
   readonly own: Credentials;
   /** Options for connections that tasks open. */
-  readonly ofTasks: TaskCredentials;
+  readonly ofTasks: Pick<TaskCredentials, "options">;
+  readonly #source: TaskCredentials | JoinedCredentials;
 
-  private constructor(commOptions: CommOptions, ofTasks: TaskCredentials) {
+  private constructor(commOptions: CommOptions, source: TaskCredentials | JoinedCredentials) {
     this.commOptions = commOptions;
     this.own = new Credentials(commOptions.context);
-    this.ofTasks = ofTasks;
+    this.#source = source;
+    this.ofTasks = source instanceof TaskCredentials
+      ? source
+      : { options: () => Promise.try(() => source.taskOptions()) };
   }
 
   /**
-   * Loads the credentials that `options` name.
+   * Loads the credentials that `options` name, unless the worker has `joined`.
    *
    * @throws {SecurityError | ConfigError} If `security`, a setting or a file is invalid.
    */
-  static async load(options: WorkerOptions): Promise<WorkerCredentials> {
+  static async load(
+    options: Pick<WorkerOptions, "config" | "security" | "schedulerSni">,
+    joined?: JoinedCredentials,
+  ): Promise<WorkerCredentials> {
+    if (joined !== undefined) return new WorkerCredentials(joined.commOptions, joined);
     const { security, schedulerSni } = options;
     const config = configOf(options.config);
     const commOptions = {
@@ -45,12 +58,31 @@ export class WorkerCredentials implements AsyncDisposable {
 
   /** As {@linkcode Credentials.reload}. */
   async reload(security: Security | undefined): Promise<void> {
-    await this.own.reload(security);
-    await this.ofTasks.reload(security);
+    if (this.#source instanceof TaskCredentials) await this.own.reload(security);
+    await this.#source.reload(security);
+  }
+
+  /**
+   * Applies what the scheduler trusts. A worker with certificate files keeps its own CAs and rules, and takes
+   * only the revoked ids.
+   *
+   * @returns The error with which the worker must end, if it has joined by token and is now revoked.
+   * @throws {SecurityError} If `trust` is invalid.
+   */
+  receive(trust: ClusterTrust): Error | undefined {
+    const source = this.#source;
+    if (source instanceof TaskCredentials) {
+      this.commOptions.context?.receive({ revoked: trust.revoked });
+      source.revoke(trust.revoked);
+      return undefined;
+    }
+    source.receive(trust);
+    return source.revocation;
   }
 
   /** Stops watching the certificate files. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.own.close(), this.ofTasks[Symbol.asyncDispose]()]);
+    const ofTasks = this.#source instanceof TaskCredentials ? this.#source : undefined;
+    await Promise.all([this.own.close(), ofTasks?.[Symbol.asyncDispose]()]);
   }
 }

@@ -1,5 +1,8 @@
 /** The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`. */
 
+import { fromBase64, toBase64 } from "../../internal/bytes.ts";
+import { type ClusterTrust, TRUST_COMMANDS } from "../../protocol/messages/requests/joining.ts";
+import type { WorkerIdentity } from "../join/identity.ts";
 import type { PipeContents } from "../../internal/user_files.ts";
 import type { ConfigRecipe } from "../../runtime/config/load.ts";
 import { isNumber, isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
@@ -19,6 +22,20 @@ export interface Preparation {
   readonly threadHeap: number;
 }
 
+/** A `ClusterTrust` that survives JSON: its revocation lists are in base64. */
+export type TrustAsJson = Omit<ClusterTrust, "crls"> & { readonly crls?: readonly string[] };
+
+/** Prepares `trust` for a message. */
+export function trustToJson({ crls, ...rest }: ClusterTrust): TrustAsJson {
+  return { ...rest, ...crls && { crls: crls.map((list) => toBase64(list)) } };
+}
+
+/** Reverses {@linkcode trustToJson}. Throws if the value is malformed. */
+export function trustFromJson({ crls, ...rest }: TrustAsJson): ClusterTrust {
+  const trust = { ...rest, ...crls && { crls: crls.map((list) => fromBase64(list)) } };
+  return TRUST_COMMANDS["trust-changed"].parse({ op: "trust-changed", trust }).trust;
+}
+
 /** The start message, which describes the worker to run. It may contain private keys. */
 export interface WorkerStartMessage {
   /** Address of the scheduler, as it was given. */
@@ -29,6 +46,10 @@ export interface WorkerStartMessage {
   readonly config: ConfigRecipe;
   /** Contents of the worker's files that are pipes, which the nanny has already read. */
   readonly pipes?: PipeContents;
+  /** The key and certificates, if the nanny has joined by token. The token itself stays in the nanny. */
+  readonly identity?: WorkerIdentity | undefined;
+  /** What the scheduler last said that it trusts. */
+  readonly trust?: TrustAsJson | undefined;
   /** Address of the nanny. */
   readonly nanny: Address;
   /** Address of the nanny if the worker is relayed. */
@@ -45,6 +66,8 @@ export interface WorkerStartMessage {
 export type ToWorker =
   /** Close the worker, without waiting for running tasks. */
   | { readonly op: "close" }
+  /** The nanny has renewed the certificates that it got by token. */
+  | { readonly op: "renewed"; readonly identity: WorkerIdentity }
   /** Reload the certificates. */
   | { readonly op: "reload-security"; readonly security: Security | undefined };
 
@@ -62,6 +85,8 @@ export type FromWorker =
     readonly memoryLimit: number;
     readonly scheduler: Address;
   }
+  /** The scheduler has sent its revocations and rules, which also apply to the nanny's connections. */
+  | { readonly op: "trust"; readonly trust: TrustAsJson }
   /** A heartbeat from the main thread. `memory` is the process's usage in bytes. */
   | { readonly op: "alive"; readonly memory: number }
   /** The worker is closing, and must not be restarted. */
@@ -79,11 +104,12 @@ export type FromWorker =
  */
 export function fromWorker(message: unknown): FromWorker | undefined {
   if (!isRecord(message)) return undefined;
-  const { op, address, name, memoryLimit, scheduler, memory, message: text } = message;
+  const { op, address, name, memoryLimit, scheduler, memory, trust, message: text } = message;
   if (op === "registered" && isString(address)) return { op, address: address as Address };
   if (op === "up" && isString(name) && isNumber(memoryLimit) && isString(scheduler)) {
     return { op, name, memoryLimit, scheduler: scheduler as Address };
   }
+  if (op === "trust" && isRecord(trust)) return { op, trust: trust as TrustAsJson }; // see `trustFromJson`
   if (op === "alive" && isNumber(memory)) return { op, memory };
   if (op === "leaving" || op === "restart" || op === "signalled") return { op };
   return op === "failed" && isString(text) ? { op, message: text } : undefined;

@@ -16,6 +16,7 @@ import { coreCount } from "../../runtime/processes/cgroup_limits.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
+import { joinsByToken } from "../join/options.ts";
 import { machineMemory, parseMemoryLimit } from "../memory/memory_limit.ts";
 import {
   environmentOf,
@@ -87,7 +88,7 @@ export function mayStartAhead(options: NannyOptions, config: Config): boolean {
 }
 
 async function preparationOf(options: NannyOptions, config: Config): Promise<Preparation> {
-  const speaksTls = hasAuthority(options.security, config);
+  const speaksTls = joinsByToken(options) || hasAuthority(options.security, config);
   const { nthreads = coreCount() } = options;
   if (!mayStartThreads(options, config)) return { speaksTls, nthreads: 0, threadHeap: 0 };
   let limit = 0;

@@ -52,7 +52,7 @@ export class Nanny implements AsyncDisposable {
    * Starts a worker in a child process, and waits until it has registered with the scheduler at `address`.
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
-   * `schedulerFile`, else the setting `scheduler-address`.
+   * the token (`join`) or in `schedulerFile`, else the setting `scheduler-address`.
    * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if the nanny cannot spawn processes
    * or give them the permissions they need; with `"WORKER_FAILED"`, if the worker could not start.
    * @throws {CommAuthError} If either side rejects the other's certificate.
@@ -69,7 +69,8 @@ export class Nanny implements AsyncDisposable {
 
   /**
    * Resolves when the nanny has closed because it, or its worker, was asked to. Rejects if the worker could
-   * not be restarted (code `"WORKER_FAILED"`), or lost its scheduler (`"SCHEDULER_LOST"`).
+   * not be restarted (code `"WORKER_FAILED"`), or lost its scheduler (`"SCHEDULER_LOST"`), and
+   * if the certificate from a token is revoked (`"CERTIFICATE_REVOKED"`) or expires (`"CERTIFICATE_EXPIRED"`).
    */
   get finished(): Promise<void> {
     return this.#shell.finished;

@@ -9,7 +9,6 @@ import { connectionLimits } from "../../comm/core/limits/limits.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
-import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import { newRelayedAddress, type RelayedAddress } from "../../comm/relay/relayed_address.ts";
 import { Tunnel } from "../../comm/relay/tunnel.ts";
@@ -39,12 +38,14 @@ import { serve } from "../../comm/rpc/handlers.ts";
 import { describeConnections } from "../../comm/rpc/connection_info.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { pipeContents, readUserFile } from "../../internal/user_files.ts";
-import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import { pluginRefusal } from "../driver/executor_selection.ts";
+import { WorkerCredentials } from "../driver/worker_credentials.ts";
+import type { Membership } from "../join/membership.ts";
+import { startMembership } from "../join/start_membership.ts";
 import { checkAddresses, listenForPeers } from "../registration/addresses.ts";
 import { RETIRE_TIMEOUT_MS } from "../driver/options.ts";
-import { moveResults } from "../registration/retirement.ts";
+import { inRetiringGroups, moveResults } from "../registration/retirement.ts";
 import { addClientPlugin, isPickle, replyOf } from "../plugin_instantiation.ts";
 import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
 import { nannyOperations, type ServedNanny } from "./operations.ts";
@@ -56,7 +57,15 @@ import {
   workerOptionsOf,
 } from "./options.ts";
 import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
-import { type FromWorker, fromWorker, type ToWorker, type WorkerStartMessage } from "./ipc_messages.ts";
+import {
+  type FromWorker,
+  fromWorker,
+  type ToWorker,
+  type TrustAsJson,
+  trustFromJson,
+  trustToJson,
+  type WorkerStartMessage,
+} from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.nanny");
 
@@ -69,7 +78,9 @@ const REPORT_MS = 5000;
 interface NannyResources {
   readonly config: Config;
   readonly commOptions: CommOptions;
-  readonly credentials: Credentials;
+  readonly credentials: WorkerCredentials;
+  /** Undefined unless the nanny has joined by token. */
+  readonly membership: Membership | undefined;
   readonly server: Server;
   readonly listener: Listener;
   readonly schedulerAddress: Address;
@@ -96,7 +107,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #scheduler: string | undefined;
   readonly #resources: NannyResources;
-  readonly #credentials: Credentials;
+  readonly #credentials: WorkerCredentials;
   readonly #supervisor: Supervisor;
   readonly #platform: Platform;
   readonly #plugins: PluginSet<PluginNanny, NannyPlugin>;
@@ -114,7 +125,13 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   #up: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Why the last worker could not start, or lost its scheduler. */
   #failure = "";
+  /** What the scheduler last said that it trusts, for the next worker. */
+  #trust: TrustAsJson | undefined;
+  /** Set if the nanny closes because its certificate from a token is revoked or has expired. */
+  #dismissal: Error | undefined;
   #closing: Promise<void> | undefined;
+  /** Resolves when the nanny has closed, and released its identity. */
+  #released: Promise<void> | undefined;
 
   private constructor(
     scheduler: string | undefined,
@@ -136,6 +153,11 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#plugins = new PluginSet("Nanny", this.#forPlugins(), logger, platform.clock);
     this.#supervisor = new Supervisor(supervisorOptions(options, resources.config));
     this.#stopTicking = platform.clock.every(TICK_MS, () => this.#handle({ op: "tick" }));
+    const { membership } = resources;
+    if (membership === undefined) return;
+    this.#trust = trustToJson(membership.trust);
+    membership.credentials.onRenewed = (identity) => this.#send({ op: "renewed", identity });
+    void membership.expired.then((error) => this.#dismiss(error));
   }
 
   /** See `Nanny.start`. `first` is used for the first worker if possible; the caller must dispose of it. */
@@ -145,10 +167,16 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     first: WaitingProcess | undefined,
     platform: Platform = systemPlatform,
   ): Promise<NannyShell> {
-    return await startWithRetries(
-      (timeout) => NannyShell.#start(address, options, first, platform, timeout),
+    await using stack = new AsyncDisposableStack();
+    const membership = stack.use(await startMembership(address, options, platform));
+    const scheduler = membership?.credentials.identity.address ?? address;
+    const shell = await startWithRetries(
+      (timeout) => NannyShell.#start(scheduler, options, first, platform, timeout, membership),
       { clock: platform.clock, logger, signal: options.signal, timeout: options.deathTimeout },
     );
+    const kept = stack.move(); // outlives the attempts to start, each of which has its own shell
+    shell.#released = shell.finished.catch(() => {}).then(() => kept.disposeAsync());
+    return shell;
   }
 
   static async #start(
@@ -157,17 +185,18 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     first: WaitingProcess | undefined,
     platform: Platform,
     timeout: number,
+    membership: Membership | undefined,
   ): Promise<NannyShell> {
     const { signal } = options;
     const config = configOf(options.config);
     const launch = await launchOf(options, config);
     const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
-    const overrides = {
-      limits: connectionLimits(config, options.limits),
-      schedulerSni: options.schedulerSni,
-    };
-    const commOptions = { ...await loadCommOptions(options.security, "worker", config), ...overrides };
+    const limits = connectionLimits(config, options.limits);
+    await using stack = new AsyncDisposableStack();
+    // This also watches the certificate files, which may be rotated while the nanny looks for its scheduler.
+    const credentials = stack.use(await WorkerCredentials.load(options, membership?.credentials));
+    const commOptions = { ...credentials.commOptions, limits };
     checkAddresses(address, workerOptionsOf(options), commOptions, config);
     // Only this process can read a token from a pipe. The worker reports a file that can't be read.
     if (options.probeTokenFile !== undefined) await readUserFile(options.probeTokenFile).catch(() => {});
@@ -186,10 +215,6 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       platform,
       logger,
     });
-    await using stack = new AsyncDisposableStack();
-    // Start watching the certificate files now, because they may be rotated while the nanny looks for its
-    // scheduler.
-    const credentials = stack.use(new Credentials(commOptions.context));
     const comm = await search.reach();
     stack.defer(() => comm.abort());
     const self: { shell?: NannyShell } = {}; // set below; requests can arrive earlier
@@ -209,6 +234,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       config,
       commOptions,
       credentials,
+      membership,
       server,
       listener,
       schedulerAddress,
@@ -317,19 +343,22 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   static async closeGracefully(nannies: readonly NannyShell[]): Promise<void> {
-    const workers = nannies.flatMap(({ workerAddress }) => workerAddress === null ? [] : [workerAddress]);
+    const busy = nannies.flatMap((nanny) =>
+      nanny.workerAddress === null ? [] : [{ nanny, worker: nanny.workerAddress }]
+    );
     for (const nanny of nannies) nanny.#handle({ op: "close", isGraceful: true });
-    // Retire all workers in one request, or results could move to a worker that is also closing.
-    const [first] = nannies;
-    if (first !== undefined && workers.length > 0) {
-      await moveResults({
-        workers,
-        ends: [],
-        ask: (operation, request, signal) => first.#ask(operation, request, signal),
-        clock: first.#platform.clock,
-        logger,
-      }, { timeout: RETIRE_TIMEOUT_MS });
-    }
+    await inRetiringGroups(
+      busy,
+      ({ nanny }) => nanny.#resources.commOptions,
+      (group, { nanny: first }) =>
+        moveResults({
+          workers: group.map(({ worker }) => worker),
+          ends: [],
+          ask: (operation, request, signal) => first.#ask(operation, request, signal),
+          clock: first.#platform.clock,
+          logger,
+        }, { timeout: RETIRE_TIMEOUT_MS }),
+    );
     for (const nanny of nannies) nanny.#send({ op: "close" });
     await Promise.all(nannies.map((nanny) => nanny.finished));
   }
@@ -339,6 +368,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#handle({ op: "close", isGraceful: false });
     await this.finished.catch(() => {}); // errors are reported through `finished`, not by `close`
     await this.#closing;
+    await this.#released;
   }
 
   /** Same as {@linkcode NannyShell.close}. */
@@ -408,7 +438,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
-    const { config, launch, first, commOptions } = this.#resources;
+    const { config, launch, first, commOptions, membership } = this.#resources;
     const { security, name, probeTokenFile = "" } = this.#options;
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
@@ -421,6 +451,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         ...config.layers.map(({ source }) => source),
         probeTokenFile,
       ]),
+      identity: membership?.credentials.identity,
+      trust: this.#trust,
       nanny: this.address,
       relayedNanny: this.#relayed.address,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
@@ -459,6 +491,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         this.schedulerAddress = message.scheduler;
         this.#handle(message);
         return this.#up.resolve();
+      case "trust":
+        return this.#onTrust(message.trust);
       case "failed":
         this.#failure = message.message;
         return;
@@ -483,6 +517,23 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       commOptions,
       platform: this.#platform,
     });
+  }
+
+  /** Applies the revocations and rules that the worker has passed on, and closes if it is revoked. */
+  #onTrust(trust: TrustAsJson): void {
+    try {
+      const revocation = this.#credentials.receive(trustFromJson(trust));
+      this.#trust = trust;
+      if (revocation !== undefined) this.#dismiss(revocation);
+    } catch (error) {
+      logger.error(`Ignoring invalid revocations or rules from the worker: ${messageOf(error)}`);
+    }
+  }
+
+  /** Closes the worker and the nanny for good; `finished` rejects with `error`. */
+  #dismiss(error: Error): void {
+    this.#dismissal ??= error;
+    this.#handle({ op: "close", isGraceful: false });
   }
 
   /** Relays a line of the process's output, prefixed with the worker's name. */
@@ -531,7 +582,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   async #close(code: number): Promise<void> {
     logger.info(`Closing Nanny at ${this.address}`);
-    const error = code === 0 ? undefined : endError(code, this.#failure);
+    const error = this.#dismissal ?? (code === 0 ? undefined : endError(code, this.#failure));
     this.#up.reject(
       error ?? new DistributedError("NANNY_CLOSED", "The nanny and its worker are closing"),
     );
@@ -539,7 +590,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     await this.#resources.listener.close();
     await this.#resources.server.close();
     await this.#tunnel?.[Symbol.asyncDispose]();
-    await this.#credentials.close();
+    await this.#credentials[Symbol.asyncDispose]();
     if (error === undefined) this.#finish.resolve();
     else this.#finish.reject(error);
   }

@@ -136,7 +136,14 @@ export async function environmentOf(
 }
 
 /** Options that are not forwarded to the worker's process, or are forwarded in another form. */
-const NOT_FORWARDED: readonly string[] = ["config", "plugins", "security", "signal"];
+const NOT_FORWARDED: readonly string[] = [
+  "config",
+  "plugins",
+  "security",
+  "signal",
+  "join",
+  "identityDirectory",
+];
 
 /** Picks the options that are forwarded to the worker's process. */
 export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "config" | "plugins" | "signal"> {

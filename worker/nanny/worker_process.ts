@@ -20,7 +20,15 @@ import { ReconnectingWorker } from "../reconnecting_worker.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import { announceOwnProcess } from "../registration/exit_on_stuck_threads.ts";
-import type { FromWorker, Preparation, ToWorker, WorkerStartMessage } from "./ipc_messages.ts";
+import type { JoinedCredentials } from "../join/joined_credentials.ts";
+import {
+  type FromWorker,
+  type Preparation,
+  type ToWorker,
+  trustFromJson,
+  trustToJson,
+  type WorkerStartMessage,
+} from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -35,7 +43,7 @@ let wasSignalled = false;
 /** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
 async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDisposable): Promise<number> {
   const send = (message: FromWorker) => parent.send(message);
-  const { scheduler, options, config: recipe, pipes = {}, nanny, ...task } = given;
+  const { scheduler, options, config: recipe, pipes = {}, nanny, identity, trust, ...task } = given;
   adoptPipes(pipes);
   const end = new AbortController();
   let worker: ReconnectingWorker;
@@ -47,6 +55,11 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
     // nanny's, because this process has its own environment and rereads the configuration files.
     if (!mayStartThreads(options, config)) await ahead[Symbol.asyncDispose]();
     const deathTimeout = options.deathTimeout ?? (task.isReplacement ? REPLACEMENT_MS : undefined);
+    const joined = identity &&
+      await (await import("../join/joined_credentials.ts")).JoinedCredentials.load(identity, {
+        ...options,
+        config,
+      });
     const starting = ReconnectingWorker.start(scheduler, {
       ...options,
       ...deathTimeout !== undefined && { deathTimeout },
@@ -57,9 +70,10 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
       relayedNanny: task.relayedNanny,
       replaceProcess: () => send({ op: "restart" }),
       onRegistered: (address) => send({ op: "registered", address }),
+      onTrust: (trust) => send({ op: "trust", trust: trustToJson(trust) }),
       rejoinTimeout: options.deathTimeout,
-    });
-    void handleCommands(parent, starting, end, task.followsSignalled);
+    }, { joined, trust: trust && trustFromJson(trust) });
+    void handleCommands(parent, starting, end, task.followsSignalled, joined);
     worker = await starting;
   } catch (error) {
     if (end.signal.aborted) return 0;
@@ -100,6 +114,7 @@ async function handleCommands(
   starting: Promise<ReconnectingWorker>,
   end: AbortController,
   blamesTasks: boolean,
+  joined: JoinedCredentials | undefined,
 ): Promise<void> {
   const close = async (isGraceful: boolean) => {
     end.abort();
@@ -127,6 +142,7 @@ async function handleCommands(
       Deno.exit(ExitCode.crashed);
     }
     if (message.op === "close") void close(false);
+    else if (message.op === "renewed") joined?.renew(message.identity);
     else {
       const worker = await starting.catch(() => undefined);
       await worker?.reloadSecurity(message.security).catch(() => {}); // failures are logged

@@ -5,6 +5,7 @@
 
 import { SpeaksTlsError } from "../../comm/core/handshake.ts";
 import { looksRefused } from "../../comm/core/retry.ts";
+import { joinedOf } from "../../security/join_ids.ts";
 import { ownFaults, type TlsContext } from "../../security/live/tls_context.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { certificateName } from "../../security/x509/certificate.ts";
@@ -14,12 +15,16 @@ import { certificateName } from "../../security/x509/certificate.ts";
  * certificate.
  */
 export function explainRefusal(error: unknown, context: TlsContext | undefined): string | undefined {
-  if (context === undefined || !(error instanceof Error) || !looksRefused(error)) return undefined;
+  if (context === undefined || !isRefusedByPeer(error)) return undefined;
+  const remedy = joinedOf(context.chain) === undefined ? "certificate" : "token";
+  return `the scheduler refuses this worker: ${reasonOf(context)}. Give the worker a new ${remedy}`;
+}
+
+/** Whether a dial failed because the peer refuses this side's certificate, or seems to. */
+export function isRefusedByPeer(error: unknown): boolean {
+  if (!(error instanceof Error) || !looksRefused(error)) return false;
   const { cause } = error;
-  if (cause instanceof SpeaksTlsError || (cause instanceof TlsRefusedError && cause.side === "here")) {
-    return undefined;
-  }
-  return `the scheduler refuses this worker: ${reasonOf(context)}. Give the worker a new certificate`;
+  return !(cause instanceof SpeaksTlsError || (cause instanceof TlsRefusedError && cause.side === "here"));
 }
 
 /** Judges the worker's certificate by its own settings, which usually equal the scheduler's. */

@@ -1,5 +1,7 @@
 /** Retires workers: asks the scheduler to move their results to other workers before they close. */
 
+import type { CommOptions } from "../../comm/core/connection_options.ts";
+import { joinedOf } from "../../security/join_ids.ts";
 import type { Logger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline, type DeadlineOptions } from "../../internal/async/deadline.ts";
@@ -60,4 +62,18 @@ export async function moveResults(
       logger.warning(`Closing without having moved all results: ${messageOf(error)}`);
     }
   }
+}
+
+/**
+ * Calls `retire` concurrently for each group of `members` that can retire in one request, which keeps results
+ * from moving to a worker that is also closing. A joined worker is a group by itself, because it may not act
+ * for any other worker.
+ */
+export async function inRetiringGroups<T>(
+  members: readonly T[],
+  optionsOf: (member: T) => CommOptions,
+  retire: (group: readonly T[], first: T) => Promise<void>,
+): Promise<void> {
+  const groups = Map.groupBy(members, (member) => joinedOf(optionsOf(member).context?.chain ?? [])?.id);
+  await Promise.all(groups.values().map((group) => retire(group, group[0] as T)));
 }

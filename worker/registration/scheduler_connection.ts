@@ -25,7 +25,7 @@ import type { DespiteRestarts } from "../actors/actor_routes.ts";
 import type { WorkerDriver } from "../driver/worker_driver.ts";
 import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_commands.ts";
 import { Heartbeats } from "./heartbeats.ts";
-import { type LeaveOptions, moveResults } from "./retirement.ts";
+import { inRetiringGroups, type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
 import { TaskOutputSender } from "./task_output_sender.ts";
 import type { WorkerInfoReporter } from "./worker_info_reporter.ts";
@@ -107,16 +107,16 @@ export class SchedulerConnection {
   /** Asks the scheduler to move the results of these workers to others, and waits until it has. */
   static async retire(connections: readonly SchedulerConnection[], options?: LeaveOptions): Promise<void> {
     const leaving = connections.filter((one) => one.#isRegistered && !one.#isClosing);
-    const [first] = leaving;
-    if (first === undefined) return;
     for (const one of leaving) one.#leaving = options ?? {};
-    await moveResults({
-      workers: leaving.map((one) => one.#worker.address),
-      ends: leaving.map((one) => one.#parts.scope.signal),
-      ask: (operation, request, signal) => first.#parts.pool.call(first.address, operation, request, signal),
-      clock: first.#parts.platform.clock,
-      logger,
-    }, options);
+    await inRetiringGroups(leaving, (one) => one.#parts.commOptions, (group, first) =>
+      moveResults({
+        workers: group.map((one) => one.#worker.address),
+        ends: group.map((one) => one.#parts.scope.signal),
+        ask: (operation, request, signal) =>
+          first.#parts.pool.call(first.address, operation, request, signal),
+        clock: first.#parts.platform.clock,
+        logger,
+      }, options));
   }
 
   /** The current stream. It is replaced when the worker rejoins, and so are the heartbeats. */
@@ -313,6 +313,12 @@ export class SchedulerConnection {
       logger.warning("Closing: the scheduler does not know this worker, which was retired");
       this.#worker.closeSoon();
     });
+  }
+
+  /** Leaves without unregistering, because the scheduler accepts no more requests from this worker. */
+  hangUp(): void {
+    this.stop();
+    this.#stream.abort();
   }
 
   /** Stops the heartbeats, and gives up rejoining, because the worker closes. */

@@ -1,0 +1,171 @@
+/** Obtains a joined worker's certificates at start-up: by renewing its stored identity, or else by its token. */
+
+import type { CommOptions } from "../../comm/core/connection_options.ts";
+import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/injected_dependencies.ts";
+import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
+import { startWithRetries } from "../../comm/core/startup_retry.ts";
+import { isOutage, RpcError } from "../../comm/rpc/errors.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
+import { messageOf } from "../../internal/errors.ts";
+import {
+  type CertificateRequest,
+  JOIN_OPERATIONS,
+  type Joined,
+} from "../../protocol/messages/requests/joining.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import type { Operation } from "../../protocol/messages/types/operation_table.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { makeRequest } from "../../security/join/certificate_request.ts";
+import { type JoinToken, tokenContext } from "../../security/join/token.ts";
+import { ContradictionError, SecurityError } from "../../security/material/errors.ts";
+import type { WorkerOptions } from "../driver/options.ts";
+import { isRefusedByPeer } from "../registration/refusal.ts";
+import { type ClusterContact, identityFrom, type WorkerIdentity } from "./identity.ts";
+import type { IdentityFile } from "./identity_file.ts";
+import {
+  commOptionsWith,
+  type ConnectionChoices,
+  JoinedCredentials,
+  localSecurity,
+} from "./joined_credentials.ts";
+import { readToken } from "./read_token.ts";
+import type { JoinOptions } from "./options.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** The worker's options that joining uses. */
+export type EnrolmentOptions =
+  & JoinOptions
+  & ConnectionChoices
+  & Pick<WorkerOptions, "deathTimeout" | "schedulerFile" | "signal">;
+
+/** A worker's identity, and whom it must trust. */
+export interface Enrolled {
+  readonly identity: WorkerIdentity;
+  readonly trust: Joined["trust"];
+}
+
+const NEW_TOKEN = 'Make a new token with "dask token", and give it to the worker with --join';
+
+/** One attempt of a worker to get certificates. It waits for a scheduler that is not up yet. */
+export class Enrolment {
+  readonly #address: string | undefined;
+  readonly #options: EnrolmentOptions;
+  readonly #platform: Platform;
+
+  /** @param address The scheduler's address, if the user gave one. It must be the token's. */
+  constructor(address: string | undefined, options: EnrolmentOptions, platform: Platform) {
+    this.#address = address;
+    this.#options = options;
+    this.#platform = platform;
+  }
+
+  /**
+   * Returns fresh certificates. A stored identity is renewed at once, which also fetches the current rules.
+   *
+   * @throws {SecurityError} If neither the stored identity nor the token is usable, or options conflict.
+   * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
+   */
+  async run(file: IdentityFile | undefined): Promise<Enrolled> {
+    const { join, identityDirectory } = this.#options;
+    const token = join === undefined ? undefined : await readToken(join).catch(onlyRefusal);
+    const problems: string[] = [];
+    if (file !== undefined) {
+      const resumed = await this.#resume(file, token instanceof Error ? undefined : token).catch(onlyRefusal);
+      if (resumed instanceof Error) {
+        problems.push(`The identity in "${file.path}" can't be used: ${resumed.message}`);
+      } else if (resumed !== undefined) return resumed;
+    }
+    if (token === undefined) {
+      const [problem = `There is no identity for this worker in "${identityDirectory}"`] = problems;
+      throw new SecurityError(`${problem}. ${NEW_TOKEN}`);
+    }
+    const joined = token instanceof Error ? token : await this.#join(token).catch(onlyRefusal);
+    if (joined instanceof Error) {
+      throw new SecurityError([...problems, joined.message].join(". "), { cause: joined });
+    }
+    for (const problem of problems) logger.warning(`${problem}. The worker has joined again by its token`);
+    return joined;
+  }
+
+  /** Renews the stored identity; undefined if there is none. A token has the scheduler's latest address. */
+  async #resume(file: IdentityFile, token: JoinToken | undefined): Promise<Enrolled | undefined> {
+    const stored = await file.read();
+    if (stored === undefined) return undefined;
+    const isValid = token !== undefined && !this.#hasExpired(token);
+    if (isValid && token.allowSubmit !== (stored.clientCert !== null)) {
+      throw new SecurityError("it differs from the token in whether tasks may submit (--allow-submit)");
+    }
+    const contact = { ...stored, address: token?.address ?? stored.address };
+    const { id, commOptions } = await JoinedCredentials.load(contact, this.#options);
+    try {
+      return await this.#request(JOIN_OPERATIONS.renew_certificate, id, contact, commOptions);
+    } catch (error) {
+      throw explained(error, `the scheduler refuses ${id}, which is most likely revoked`);
+    }
+  }
+
+  async #join(token: JoinToken): Promise<Enrolled> {
+    const context = await tokenContext(token, localSecurity(this.#options));
+    try {
+      const commOptions = commOptionsWith(context, "client", this.#options);
+      return await this.#request(JOIN_OPERATIONS.join_cluster, token.id, token, commOptions);
+    } catch (error) {
+      const why = this.#hasExpired(token)
+        ? `it expired at ${token.expires.toISOString()}`
+        : "most likely it was withdrawn, one of its workers was revoked, or its issuer was replaced";
+      throw explained(error, `The scheduler refuses the token ${token.id}: ${why}. ${NEW_TOKEN}`);
+    }
+  }
+
+  #hasExpired({ expires }: JoinToken): boolean {
+    return expires.getTime() <= 1000 * this.#platform.clock.time();
+  }
+
+  async #request(
+    operation: Operation<CertificateRequest<"join_cluster" | "renew_certificate">, Joined>,
+    requester: string,
+    contact: ClusterContact,
+    commOptions: CommOptions,
+  ): Promise<Enrolled> {
+    this.#checkAddress(contact.address);
+    const [platform, { signal, deathTimeout }] = [this.#platform, this.#options];
+    const place = { address: contact.address as Address, isPlainByDefault: false };
+    const { key, request } = await makeRequest(requester);
+    const reply = await startWithRetries(async (timeout) => {
+      using search = new SchedulerSearch(place, { signal, timeout, commOptions, platform, logger });
+      await using comm = await search.reach();
+      return await call(comm, operation, { request }, search.signal).catch((error) => {
+        // Wait for the successor of a scheduler that is closing.
+        throw error instanceof RpcError && isOutage(error)
+          ? new CommClosed(place.address, error.message)
+          : error;
+      });
+    }, { clock: platform.clock, logger, signal, timeout: deathTimeout });
+    return { identity: identityFrom(contact, key, reply), trust: reply.trust };
+  }
+
+  #checkAddress(address: string): void {
+    const [given = address, { schedulerFile }] = [this.#address, this.#options];
+    if (schedulerFile === undefined && [given, `tls://${given}`].includes(address)) return;
+    const other = schedulerFile === undefined ? `the address "${given}"` : "the scheduler file";
+    throw new ContradictionError(
+      `The worker's token is for the scheduler at "${address}": leave out ${other}. For another address, ` +
+        'make a token with "dask token --address"',
+    );
+  }
+}
+
+/** Returns an error which means that a credential is unusable, and throws any other, such as a timeout. */
+function onlyRefusal(error: unknown): Error {
+  const isRefusal = error instanceof SecurityError || error instanceof CommAuthError ||
+    error instanceof RpcError;
+  if (isRefusal && !(error instanceof ContradictionError)) return error;
+  throw error;
+}
+
+/** Replaces the error of a dial that the scheduler refused, which it does without giving a reason. */
+function explained(error: unknown, text: string): unknown {
+  return isRefusedByPeer(error) ? new SecurityError(text, { cause: error }) : error;
+}
