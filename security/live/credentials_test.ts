@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { HangingFile } from "../../tests/support/files/hanging_file.ts";
 import { captureLog, LogWatch } from "../../tests/support/logs.ts";
+import { JoinPki } from "../../tests/support/pki/join_pki.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { loadTlsContext } from "./tls_context.ts";
 import { Credentials } from "./credentials.ts";
@@ -144,4 +145,20 @@ Deno.test({
     await loadTlsContext({ tlsCaFile: ca.pem, tlsClientCert: file.path }, "client"),
   );
   await file.hang(() => credentials.reload(), () => credentials.close());
+});
+
+Deno.test("Credentials does not warn of a joined worker's short certificate, and reports no days left for it", async () => {
+  const pki = await JoinPki.make();
+  const worker = await loadTlsContext((await pki.joined()).security, "worker");
+  const scheduler = await loadTlsContext(pki.security, "scheduler");
+  const peer = { way: "accept", address: "127.0.0.1:1", own: "" } as const;
+  scheduler.connections.add({ peer, chain: worker.chain, grant: undefined, end: () => {} });
+  using log = new LogWatch();
+  await using own = new Credentials(worker);
+  await using others = new Credentials(scheduler);
+  assertEquals([log.lines, own.metrics(), others.facts()?.peers], [[], {}, []]);
+  assertEquals([own.facts()?.certificate.auto_renewed, others.facts()?.certificate.auto_renewed], [
+    true,
+    undefined,
+  ]);
 });

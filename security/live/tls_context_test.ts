@@ -279,3 +279,15 @@ Deno.test("loadTlsContext refuses encrypted keys with the command that decrypts,
   assertMatch(error.message, /is a private key that can't be read/);
   assert(!Deno.inspect(error).includes("c2VjcmV0"));
 });
+
+Deno.test("TlsContext.receive applies a revocation list that this machine's clock puts in the future", async () => {
+  const ca = await TestCa.make();
+  const [context, { cert }] = [await loadTlsContext(await ca.security(), "worker"), await ca.issue("leaked")];
+  context.receive({
+    revoked: [],
+    crls: [await ca.crl([cert], { thisUpdate: new Date(Date.now() + 600_000) })],
+  });
+  await context.reload();
+  const verdict = context.trust.keep([parseCertificate(cert)]);
+  assertEquals("kind" in verdict && verdict.kind, "revoked");
+});

@@ -16,6 +16,7 @@ import {
   type PathRequirements,
   rootFault,
 } from "./path_validation.ts";
+import { diagnose } from "./explain_rejection.ts";
 import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 
 /** One minute ahead, because a busy machine creates some certificates seconds after this line. */
@@ -269,4 +270,15 @@ Deno.test("nameConstraintsFault names the certificate that violates name constra
     ]),
     'has "CN=middle" above it, with a name that "CN=root" above it may not sign for (name constraints)',
   );
+});
+
+Deno.test("findPath and diagnose do not count a self-issued CA against the path length", async () => {
+  const strict = await TestCa.make("strict");
+  const cas = [withExtensions(parse(strict.pem), { pathLength: 0 })];
+  for (const [name, isValid] of [["strict", true], ["other", false]] as const) {
+    const below = await strict.intermediate(name);
+    const chain = [parse((await below.issue("leaf")).cert), parse(below.pem)];
+    assertEquals(findPath(chain, cas, NOW)?.length, isValid ? 3 : undefined);
+    assertEquals(diagnose(chain, cas, NOW.now ?? new Date(), "server") === undefined, isValid);
+  }
 });

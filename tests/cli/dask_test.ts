@@ -16,7 +16,7 @@ Deno.test("dask without arguments lists the commands of all roles", async () => 
 });
 
 Deno.test("dask uses the name in --as in the help of each kind of command", async () => {
-  for (const command of ["certs", "scheduler", "worker", "journal", "status"]) {
+  for (const command of ["certs", "scheduler", "worker", "token", "journal", "status"]) {
     const { stdout, stderr } = await dask("--as=jsdask", command, "--help");
     assertMatch(stdout, new RegExp(`^Usage: jsdask ${command} \\[OPTIONS\\]`), stderr);
   }

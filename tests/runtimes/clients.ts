@@ -8,6 +8,8 @@ import { readdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { Scheduler, type Security, Worker } from "../../mod.ts";
+import { Folder } from "../support/files/files.ts";
+import { JoinPki } from "../support/pki/join_pki.ts";
 import { rolePermissions, runToEnd } from "../support/processes.ts";
 import { type Installed, installedRuntimes, withProgram } from "../support/runtimes/installed.ts";
 
@@ -313,3 +315,39 @@ Deno.test("Every published module is reachable from the exports, so that it is c
     /^import [^;]*type: "text"/m.test(Deno.readTextFileSync(`${folder}/${path}`));
   assertEquals(sources.filter(importsText), []);
 });
+
+for (const runtime of runtimes) {
+  Deno.test(`On ${runtime.name}, a client fetches results directly from a worker that joined by token`, async () => {
+    using folder = new Folder();
+    const pki = await JoinPki.make();
+    // Without `gather`, the client can't fall back to the scheduler.
+    const config = { "distributed.scheduler.blocked-handlers": ["gather"] };
+    await using scheduler = await Scheduler.start({
+      host: "127.0.0.1",
+      port: 0,
+      security: pki.security,
+      config,
+    });
+    await using _worker = await Worker.start(scheduler.address, {
+      nthreads: 1,
+      security: (await pki.joined()).security,
+    });
+    const { tlsCaFile, tlsClientCert, tlsClientKey } = pki.security;
+    const file = folder.file("security.json", JSON.stringify({ tlsCaFile, tlsClientCert, tlsClientKey }));
+    const program = `${runtime.folder}/joined.mjs`;
+    await Deno.writeTextFile(
+      program,
+      `import { readFileSync } from "node:fs";
+      import { Client } from "@dask/distributed";
+      const security = JSON.parse(readFileSync(process.argv[3], "utf8"));
+      const client = await Client.connect(process.argv[2], { security, directToWorkers: true });
+      console.log(String((await client.submit(() => new Uint8Array(3e6)).result()).length));
+      await client.close();`,
+    );
+    const ran = await runToEnd({
+      command: [runtime.program, program, scheduler.address, file],
+      cwd: runtime.folder,
+    });
+    assertEquals([ran.code, ran.stdout, ran.stderr], [0, "3000000\n", ""]);
+  });
+}

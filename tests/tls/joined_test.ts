@@ -15,7 +15,7 @@ import { signRequest } from "../../security/join/sign_request.ts";
 import { decodeToken, tokenContext } from "../../security/join/token.ts";
 import { joinedOf, joinUris } from "../../security/join_ids.ts";
 import { loadTlsContext, type TlsContext } from "../../security/live/tls_context.ts";
-import type { PeerTerms } from "../../security/live/verify_peer.ts";
+import { admit, type PeerTerms } from "../../security/live/verify_peer.ts";
 import { loadSigner, type Pair } from "../../security/material/certificate_authority.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
@@ -27,6 +27,8 @@ import {
   makeCertificate,
   makeKeys,
 } from "../../security/x509/issue_certificate.ts";
+import { readPem } from "../../security/x509/pem.ts";
+import { checkPeer } from "../../security/handshake_policy.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786";
@@ -304,4 +306,21 @@ Deno.test("TlsContext.replaceCertificate presents a renewal with the same identi
   await using made = await link(scheduler, worker, { expect: "worker" });
   const after = admitted(made.atDialler);
   assertEquals([after.identity, after.serial], [before.identity, parseCertificate(cert).serial]);
+});
+
+Deno.test("admit ignores the expiry of a certificate from a connection that is still open, but not its revocation", async () => {
+  const { id, security } = await pki.joined({ lifetimeMs: -60_000 });
+  const sent = readPem(security.tlsWorkerCert ?? "").map(({ content }) => content);
+  const context = await loadTlsContext(pki.security, "worker");
+  const peer = { way: "accept", address: "127.0.0.1:1", own: "" } as const;
+  const tls = checkPeer(
+    { authorized: true, certificate: sent[0], protocol: "TLSv1.3", cipher: "" },
+    context,
+    peer,
+  );
+  const judge = (isOpen: boolean) => admit(tls, { sent, linked: undefined }, context, peer, { isOpen });
+  assertThrows(() => judge(false), Error, "has expired");
+  assertEquals(judge(true).tls.peer.joined?.id, id);
+  context.receive({ revoked: [id] });
+  assertThrows(() => judge(true), Error, "is revoked");
 });
