@@ -38,6 +38,7 @@ import { serve } from "../../comm/rpc/handlers.ts";
 import { describeConnections } from "../../comm/rpc/connection_info.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { pipeContents, readUserFile } from "../../internal/user_files.ts";
+import { forRole } from "../../security/roles.ts";
 import type { Security } from "../../security/security.ts";
 import { pluginRefusal } from "../driver/executor_selection.ts";
 import { WorkerCredentials } from "../driver/worker_credentials.ts";
@@ -339,7 +340,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   async reloadSecurity(security?: Security): Promise<void> {
     await this.#credentials.reload(security);
     if (security !== undefined) this.#options = { ...this.#options, security };
-    this.#send({ op: "reload-security", security: security === undefined ? undefined : { ...security } });
+    this.#send({ op: "reload-security", security: security && forWorker(security) });
   }
 
   static async closeGracefully(nannies: readonly NannyShell[]): Promise<void> {
@@ -443,8 +444,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const options = workerOptionsOf(this.#options);
     const task: WorkerStartMessage = {
       scheduler: this.#scheduler,
-      // Copy `security` to a plain object, so that its private keys are sent to the worker's process too.
-      options: { ...options, ...security !== undefined && { security: { ...security } } },
+      options: { ...options, ...security !== undefined && { security: forWorker(security) } },
       config: recipeOf(config, launch.env),
       pipes: pipeContents([
         ...commOptions.context?.files ?? [],
@@ -594,6 +594,11 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     if (error === undefined) this.#finish.resolve();
     else this.#finish.reject(error);
   }
+}
+
+/** Returns a plain copy, whose JSON has the keys of the worker and its tasks, and no other keys. */
+function forWorker(security: Security): Security {
+  return { ...forRole(security, "worker", "client") };
 }
 
 /** Returns the error for a nanny that closes because its worker exited with `code`. */
