@@ -11,6 +11,7 @@ import { EXPLAIN } from "./commands/explain.ts";
 import { JOB } from "./commands/job/job.ts";
 import { LOGS } from "./commands/logs.ts";
 import { PROFILE } from "./commands/profile.ts";
+import { REVOKE } from "./commands/revoke.ts";
 import { STORY } from "./commands/story.ts";
 import { STATUS } from "./commands/status.ts";
 import { TOP } from "./commands/top.ts";
@@ -28,6 +29,7 @@ export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   dashboard: DASHBOARD,
   dump: DUMP,
   cache: CACHE,
+  revoke: REVOKE,
 };
 
 /** Runs a client subcommand. Only commands that run until interrupted return a `RunningRole`. */

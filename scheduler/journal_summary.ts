@@ -57,6 +57,8 @@ export interface JournalSummary {
   readonly metadata: readonly string[];
   /** The plugins that clients have registered. */
   readonly plugins: readonly { name: string; role: string; runtime: string }[];
+  /** The ids of the joined workers and tokens that were revoked. */
+  readonly revoked: readonly string[];
 }
 
 /**
@@ -102,6 +104,7 @@ export async function summarizeJournal(path: string): Promise<JournalSummary> {
     events: names("event"),
     metadata: names("metadata"),
     plugins: byName(facts.of("plugin").map(({ id: [role, runtime, name] }) => ({ name, role, runtime }))),
+    revoked: facts.of("revoked").map(({ id: [id] }) => id).sort(),
   };
 }
 

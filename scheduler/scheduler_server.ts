@@ -76,6 +76,7 @@ import { Streams } from "./streams/streams.ts";
 import { WorkerMachines } from "./streams/worker_machines.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
+import { Joining } from "./join/joining.ts";
 import { JournalWriter } from "./journal/journal_writer.ts";
 import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
@@ -239,6 +240,11 @@ export class SchedulerServer {
       describe,
     });
     fanOut.plugins.restore(facts.of("plugin"));
+    const joining = new Joining(
+      { context: commOptions.context, state, driver, peers, clock, journal: journal?.writer.name },
+      settings.join,
+      facts,
+    );
     const { refusals } = this.#credentials;
     const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay };
     const streams = new Streams({
@@ -253,6 +259,7 @@ export class SchedulerServer {
       clientTtl: settings.clientTtl,
       address: () => this.#listener?.contactAddress ?? "" as Address,
       workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
+      onWorkerStream: (address, name) => joining.workerRegistered(address, name),
     });
     this.#scatterRelay = new ScatterRelay({
       pool,
@@ -277,6 +284,7 @@ export class SchedulerServer {
       scatterRelay: this.#scatterRelay,
       observers: this.#observers,
       fanOut,
+      joining,
       retire: (options, signal) => this.retireWorkers(options, signal),
       identity: (nWorkers) => this.identity(nWorkers),
       outerHosts: () =>

@@ -35,6 +35,7 @@ export const DEFAULTS: ConfigSection = {
       },
       "events-cleanup-delay": "1h",
       "idle-timeout": null,
+      "joined-certificate-lifetime": "7d", // not a Dask setting
       "no-workers-timeout": null,
       locks: { "lease-timeout": "30s" },
       "many-inputs": 4, // not a Dask setting

@@ -144,6 +144,14 @@ export interface SchedulerOptions extends HttpOptions {
   config?: ConfigOption;
 }
 
+/** The scheduler's settings for workers that join by token. */
+export interface JoinSettings {
+  /** Milliseconds for which their certificates are valid. */
+  readonly lifetimeMs: number;
+  /** The configuration whose file saves revocations; undefined if the option `tlsRevoked` overrides it. */
+  readonly config: Config | undefined;
+}
+
 /** {@linkcode SchedulerOptions} with all defaults filled in. */
 export interface SchedulerSettings {
   /** Where to listen. */
@@ -158,6 +166,8 @@ export interface SchedulerSettings {
   readonly verifiesContact: boolean;
   /** Seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;
+  /** Settings for workers that join by token. */
+  readonly join: JoinSettings;
   /** Options of the state machine. */
   readonly state: StandardOptions;
 }
@@ -189,6 +199,10 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
     contactAddress: options.contactAddress ?? config.text(`${SCHEDULER}.contact-address`),
     blockedHandlers: blockedHandlers(config, `${SCHEDULER}.blocked-handlers`),
     verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,
+    join: {
+      lifetimeMs: joinedLifetime(config),
+      config: options.security?.tlsRevoked === undefined ? config : undefined,
+    },
     state: {
       disconnectedPerHost: limits.linksPerHost,
       // A client can't reconnect while its program is busy, and a restart must not cost it its tasks.
@@ -257,6 +271,15 @@ function seconds(timeout: number | string | null | undefined): number {
 function stealingInterval(config: Config): number {
   if (config.boolean(`${SCHEDULER}.work-stealing`) === false) return Infinity;
   return Math.max(config.seconds(`${SCHEDULER}.work-stealing-interval`) ?? 0.1, 0.01);
+}
+
+/** Returns the milliseconds for which the certificates of joined workers are valid. */
+function joinedLifetime(config: Config): number {
+  const key = `${SCHEDULER}.joined-certificate-lifetime`;
+  const milliseconds = config.milliseconds(key);
+  // The dates in a certificate are whole seconds.
+  if (milliseconds !== undefined && milliseconds >= 2000 && milliseconds < Infinity) return milliseconds;
+  throw new ConfigError(`"${key}" must be a duration of at least 2 s, such as "7d" (${config.origin(key)})`);
 }
 
 function workerSaturation(config: Config): number {

@@ -48,6 +48,7 @@ import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { MonitoringRequests } from "./monitoring_requests.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
 import type { PeerRegistry } from "../driver/peer_registry.ts";
+import type { Joining } from "../join/joining.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import {
@@ -108,6 +109,8 @@ export interface OperationHost extends SubmitHost {
   readonly observers: MonitoringRequests;
   /** Serves the requests that fan out to workers. */
   readonly fanOut: FanOutRequests;
+  /** Serves the requests for certificates, and revocations. */
+  readonly joining: Joining;
   /**
    * Moves the results of workers to other workers, then removes the workers. Returns info on the workers that
    * were drained.
@@ -223,6 +226,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     run_function: refusePythonCode,
     performance_report: refusePythonCode,
     ...host.fanOut.handlers,
+    ...host.joining.handlers,
     ...forwarded(host),
     submit_job: (request, comm, signal) => submitJob(host, request, comm, signal),
     ...jobHandlers(driver, host.refusals),

@@ -10,6 +10,7 @@ import type { SubmitJob } from "../../protocol/messages/requests/detached_jobs.t
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Driver } from "../driver/driver.ts";
+import type { PeerRegistry } from "../driver/peer_registry.ts";
 import type { JobPlacement } from "../state/model/detached_job.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import { proofOf } from "../streams/authorization.ts";
@@ -24,6 +25,7 @@ const SHOWN_MAX = 5;
 export interface SubmitHost {
   readonly state: SchedulerView;
   readonly driver: Driver;
+  readonly peers: PeerRegistry;
   readonly pool: Pick<ConnectionPool, "call">;
   readonly platform: Platform;
   readonly jobAccess: JobAccess;
@@ -103,11 +105,15 @@ async function firstAble(
 
 /** Returns why a worker can't run the program; null if it can. Never rejects. */
 async function refusalOf(
-  { pool, platform: { clock } }: SubmitHost,
+  { pool, peers, platform: { clock } }: SubmitHost,
   worker: Address,
   { cwd, env }: SubmitJob,
   signal: AbortSignal,
 ): Promise<string | null> {
+  // The worker's own answer can't be trusted with this: a job's ticket would let it submit tasks.
+  if (peers.workers.get(worker)?.comm.tls?.peer.joined?.allowSubmit === false) {
+    return "it joined by a token that was made without --allow-submit";
+  }
   const tooLate = (ms: number) => new TimeoutError(`no answer within ${ms / 1000} s`);
   try {
     using deadline = new Deadline({ signal, timeout: ANSWER_MS }, tooLate, clock);

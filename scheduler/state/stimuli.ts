@@ -160,8 +160,8 @@ export function handleStimulus(
       return journal.commitEnded(stimulus.failure);
     case "wait-for-commit":
       return journal.answerAfterCommit(stimulus.ask);
-    case "plugin-changed":
-      return m.journal?.record("plugin", stimulus.change.id, stimulus.change.value);
+    case "fact-changed":
+      return m.journal?.record(stimulus.change.kind, stimulus.change.id, stimulus.change.value);
     case "close-journal":
       return journal.close(stimulus.keepsPeers);
     default:

@@ -151,7 +151,7 @@ export function proofOf(secret: string): string {
 }
 
 /** Logs and records a refusal. Returns its error. */
-function refusal(comm: Comm, op: string, reason: string, refusals: Refusals | undefined): Error {
+export function refusal(comm: Comm, op: string, reason: string, refusals: Refusals | undefined): Error {
   refusals?.addOperation(comm.peerAddress, op, reason);
   peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
   return Object.assign(new Error(`The scheduler refuses "${op}": ${reason}`), { name: "PermissionError" });

@@ -64,6 +64,8 @@ export interface StreamsHost extends InboxHost {
   address(): Address;
   /** Plugins for a worker that joins. */
   workerPlugins(runtime: Runtime): PluginBytes;
+  /** Called when a worker's stream begins, before any command is sent on it. */
+  onWorkerStream(address: Address, name: string): void;
 }
 
 /**
@@ -318,7 +320,9 @@ export class Streams {
 
   /** Adds a registered worker to the peers. Resolves when the registration reply is sent. */
   #welcome(
-    { address, runtime, versions, server_id: id, rejoin }: RegisterWorker & { readonly runtime: Runtime },
+    { address, name, runtime, versions, server_id: id, rejoin }: RegisterWorker & {
+      readonly runtime: Runtime;
+    },
     peer: WorkerPeer,
   ): Promise<unknown> {
     const { peers, watch, graphs, state, platform: { clock }, verifiesContact } = this.#host;
@@ -334,6 +338,7 @@ export class Streams {
     );
     peers.workers.set(address, peer);
     watch.addWorker(address, peer, verifiesContact && !isRelayed(address));
+    this.#host.onWorkerStream(address, name);
     if (runtime === "python") graphs.workerJoined();
     return reply;
   }

@@ -90,7 +90,7 @@ export class WorkerPluginRegistry {
   /** Commits the registration of a plugin to the journal, if there is one; null stands for its removal. */
   async #commit(id: FactId<"plugin">, plugin: Uint8Array | null, signal: AbortSignal): Promise<void> {
     const value = plugin === null ? null : { plugin, order: this.#registrations++ };
-    this.#driver.handle([{ op: "plugin-changed", change: { kind: "plugin", id, value } }]);
+    this.#driver.handle([{ op: "fact-changed", change: { kind: "plugin", id, value } }]);
     const refusal = await this.#driver.committed(signal);
     if (refusal === undefined || plugin === null) return;
     throw new DistributedError("JOURNAL_FILE", `Plugin ${id[2]} would not survive a restart: ${refusal}`);

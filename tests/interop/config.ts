@@ -26,6 +26,7 @@ const OURS = [
   "distributed.nanny.hang-timeout",
   ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
   "distributed.scheduler.client-ttl",
+  "distributed.scheduler.joined-certificate-lifetime",
   "distributed.scheduler.many-inputs",
   "distributed.scheduler.task-memory",
   "distributed.scheduler.transition-counter-max",

@@ -13,7 +13,7 @@ import { type Flags, wholeNumber } from "../../flags/flags.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText, timeText } from "../job_text.ts";
 import { ABOUT_JOB } from "./records.ts";
-import { askOn, reachJobs } from "./requests.ts";
+import { askOn, reachOwnScheduler } from "./requests.ts";
 
 const { get_job: getJob, get_job_output: getOutput } = SCHEDULER_OPERATIONS;
 
@@ -70,7 +70,7 @@ async function printOutput(target: CommandTarget, typed: string, selection: Sele
   const { follows, key } = selection;
   const timeout = follows ? WAIT_SECONDS : 0;
   await using stack = new AsyncDisposableStack();
-  let comm = await reachJobs(target);
+  let comm = await reachOwnScheduler(target);
   stack.defer(() => comm.close());
   const ask = async <Reply>(request: (comm: Comm) => Promise<Reply>): Promise<Reply> => {
     for (;;) {
@@ -81,7 +81,7 @@ async function printOutput(target: CommandTarget, typed: string, selection: Sele
         note(`${messageOf(error)}; trying again for ${JOURNAL_WAIT_MS / 1000} s`);
         comm.abort();
         await systemClock.sleep(10 * PAUSE_MS);
-        comm = await reachJobs({ ...target, timeoutMs: JOURNAL_WAIT_MS });
+        comm = await reachOwnScheduler({ ...target, timeoutMs: JOURNAL_WAIT_MS });
       }
     }
   };

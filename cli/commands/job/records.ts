@@ -8,7 +8,7 @@ import { asciiJson } from "../../program/json.ts";
 import { printText } from "../../program/run_as_process.ts";
 import { parseCommand, type Subcommand } from "../subcommand.ts";
 import { jobTable, jobText, stateText } from "../job_text.ts";
-import { askOn, askScheduler, reachJobs } from "./requests.ts";
+import { askOn, askScheduler, reachOwnScheduler } from "./requests.ts";
 
 const { list_jobs: listJobs, get_job: getJob, cancel_job: cancelJob } = SCHEDULER_OPERATIONS;
 
@@ -64,7 +64,7 @@ export const CANCEL: Subcommand = {
     const target = await parseCommand("job cancel", about, args, { operand: "JOB" });
     if (target === undefined) return;
     const { operand, timeoutMs } = target;
-    await using comm = await reachJobs(target);
+    await using comm = await reachOwnScheduler(target);
     const running = await askOn(
       comm,
       listJobs,

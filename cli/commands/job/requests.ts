@@ -1,4 +1,4 @@
-/** Sends the requests of the `job` commands, and words their errors for the terminal. */
+/** Sends the requests of the commands `job` and `revoke`, and words their errors for the terminal. */
 
 import type { Comm } from "../../../comm/core/comm.ts";
 import { CommTimeoutError } from "../../../comm/core/errors.ts";
@@ -13,16 +13,17 @@ import { type CommandTarget, searchOf } from "../subcommand.ts";
 /**
  * Connects to the scheduler.
  *
+ * @param feature What the command is about, as a plural noun.
  * @throws {DistributedError} If it is Dask's Python scheduler.
  */
-export async function reachJobs(target: CommandTarget): Promise<Comm> {
+export async function reachOwnScheduler(target: CommandTarget, feature = "jobs"): Promise<Comm> {
   using search = searchOf(target);
   const comm = await search.reach();
   if (!isPython(comm.peerInfo)) return comm;
   comm.abort();
   throw new DistributedError(
     "PYTHON_SCHEDULER",
-    `The scheduler at "${comm.peerAddress}" is Dask's own, which has no jobs: they need this package's scheduler`,
+    `The scheduler at "${comm.peerAddress}" is Dask's own, which has no ${feature}: they need this package's scheduler`,
   );
 }
 
@@ -55,6 +56,6 @@ export async function askScheduler<Request, Reply>(
   operation: Operation<Request, Reply>,
   fields: FieldsOf<Request>,
 ): Promise<Reply> {
-  await using comm = await reachJobs(target);
+  await using comm = await reachOwnScheduler(target);
   return await askOn(comm, operation, fields, target.timeoutMs);
 }

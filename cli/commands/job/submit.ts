@@ -15,7 +15,7 @@ import { printText } from "../../program/run_as_process.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText } from "../job_text.ts";
 import { followJob, note } from "./logs.ts";
-import { askOn, reachJobs } from "./requests.ts";
+import { askOn, reachOwnScheduler } from "./requests.ts";
 
 /** Milliseconds that the upload and the start may take beyond `--timeout`. A first start downloads code. */
 const START_MS = 60_000;
@@ -72,7 +72,7 @@ function variableOf(text: string): [name: string, value: string] {
  * Sends the request once: a scheduler that was restarted without a journal would not recognize a repetition.
  */
 async function submit(target: CommandTarget, job: Omit<SubmitJob, "op" | "submission">): Promise<JobId> {
-  await using comm = await reachJobs(target);
+  await using comm = await reachOwnScheduler(target);
   const request = { ...job, submission: systemIds.uuid() };
   try {
     return await askOn(comm, SCHEDULER_OPERATIONS.submit_job, request, target.timeoutMs + START_MS);

@@ -4,6 +4,7 @@
 export const DEPARTURES = {
   closed: { hasDied: false, reason: "it was closed" },
   retired: { hasDied: false, reason: "it was retired" },
+  revoked: { hasDied: false, reason: "it was revoked" },
   disconnected: {
     hasDied: true,
     reason: "its connection broke: the process was killed or crashed, or the network failed",

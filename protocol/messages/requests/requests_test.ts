@@ -65,6 +65,20 @@ const JOB_LAUNCH = {
   env: kind(same({ DAY_1: "" }, {}), [ABSENT, { DAY: 1 }, { "AWS_*": "" }, { "A,B": "" }]),
   cwd: CWD,
 };
+const KEY_AND_PROOF = { publicKey: new Uint8Array(91), proof: new Uint8Array(64) };
+const JOINED = { certificates: { worker: "PEM", client: null }, trust: { revoked: [] } };
+const CERTIFICATE_REQUEST = [
+  {
+    request: kind(same(KEY_AND_PROOF), [
+      ABSENT,
+      { ...KEY_AND_PROOF, proof: "text" },
+      { ...KEY_AND_PROOF, publicKey: new Uint8Array(2049) },
+      { ...KEY_AND_PROOF, role: "client" },
+    ]),
+  },
+  kind(same(JOINED), [null, { ...JOINED, trust: null }, { ...JOINED, certificates: { worker: "PEM" } }]),
+] as const;
+const REVOKED = { id: "token-1", workers: ["a"], saved_in: "journal", unsaved: null };
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
@@ -495,6 +509,13 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   shuffle_get_or_create: [{ shuffle_id: NAME, key: KEY, worker: NAME }, UNREAD],
   shuffle_restrict_task: [{ id: NAME, run_id: NUMBER, key: KEY, worker: NAME }, UNREAD],
   shuffle_barrier: [{ id: NAME, run_id: NUMBER, consistent: flag(true) }, NOTHING],
+
+  join_cluster: CERTIFICATE_REQUEST,
+  renew_certificate: CERTIFICATE_REQUEST,
+  revoke: [
+    { kind: kind(same("worker", "token"), [ABSENT, "issuer"]), name: NAME },
+    kind(same(REVOKED, { ...REVOKED, saved_in: null, unsaved: "why" }), [null, { ...REVOKED, workers: 1 }]),
+  ],
 
   submit_job: [{ ...JOB_LAUNCH, submission: NAME, name: NAME }, kind(same("0123abcd"), [null, 1])],
 

@@ -31,6 +31,7 @@ import { parseFeed } from "./feed.ts";
 import { DETACHED_JOB_OPERATIONS } from "./detached_jobs.ts";
 import { JOB_REQUESTS } from "./jobs.ts";
 import { RELAY_OPERATIONS } from "./relay.ts";
+import { JOIN_OPERATIONS } from "./joining.ts";
 import {
   isHeartbeatWorkerReply,
   isRegisterNannyReply,
@@ -308,6 +309,7 @@ export const SCHEDULER_OPERATIONS = named({
   ...DEBUGGING_REQUESTS,
   ...JOB_REQUESTS,
   ...DETACHED_JOB_OPERATIONS,
+  ...JOIN_OPERATIONS,
   "add_keys": {
     access: WORKERS,
     answer: "small",

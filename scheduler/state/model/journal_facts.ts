@@ -310,6 +310,8 @@ export interface FactKinds {
     id: [role: "worker" | "nanny", runtime: "deno" | "python", name: string],
     value: { plugin: Uint8Array; order: number },
   ];
+  /** The id of a joined worker or of a token that an administrator has revoked. */
+  "revoked": [id: [id: string], value: Marker];
 }
 
 /** The name of a kind of fact. */
@@ -345,6 +347,7 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "multi-lock": true,
     "rate": true,
     "plugin": true,
+    "revoked": true,
   } satisfies Record<FactKind, true>,
 ));
 

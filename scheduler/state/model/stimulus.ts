@@ -371,12 +371,12 @@ export interface WaitForCommit {
   readonly ask: number;
 }
 
-/** A worker or nanny plugin was registered or removed. The scheduler's I/O layer keeps the plugins. */
-export interface PluginChanged {
+/** The scheduler's I/O layer has changed a plugin or a revocation, which it keeps itself. */
+export interface FactChanged {
   /** Operation name. */
-  readonly op: "plugin-changed";
+  readonly op: "fact-changed";
   /** The change for the journal. */
-  readonly change: FactChange<"plugin">;
+  readonly change: FactChange<"plugin" | "revoked">;
 }
 
 /** Asks for the changes of a last commit, even while one is in progress. Must be the last stimulus. */
@@ -421,6 +421,6 @@ export type SchedulerStimulus =
   | OpenJournal
   | CommitEnded
   | WaitForCommit
-  | PluginChanged
+  | FactChanged
   | CloseJournal
   | Tick;

@@ -116,7 +116,7 @@ async function shareValues(client: Client): Promise<void> {
   }), "greetings"));
 }
 
-/** Makes the requests that a client makes only for a moment, or only if it is written in Python. */
+/** Makes the requests that a client makes only for a moment, or only from Python or a command. */
 async function sendRawRequests(client: Client, security: Security): Promise<void> {
   await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
   const { schedulerAddress: address, id } = client;
@@ -133,6 +133,7 @@ async function sendRawRequests(client: Client, security: Security): Promise<void
     token: `${id}/read`,
     timeout: null,
   });
+  await pool.call(address, SCHEDULER_OPERATIONS.revoke, { kind: "token", name: "token-0123456789ab" });
   await pool.call(address, event_set, { name: canonicalKey(["tuple", 1]) as Key });
 }
 

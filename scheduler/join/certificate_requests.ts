@@ -1,0 +1,69 @@
+/** Signs the certificates of workers that join by token, and renews them. */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { CertificateRequest, Joined } from "../../protocol/messages/requests/joining.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { TlsContext } from "../../security/live/tls_context.ts";
+import { refusal } from "../streams/authorization.ts";
+import { SigningQueue } from "./signing_queue.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+type Request = CertificateRequest<"join_cluster" | "renew_certificate">;
+
+/** For each operation, the kind of certificate that may use it, and the refusal of all others. */
+const REQUESTERS = {
+  join_cluster: { kind: "token", refused: "only a token can join; make one with `dask token`" },
+  renew_certificate: {
+    kind: "worker",
+    refused: "only a worker that joined by token can renew its certificate",
+  },
+} as const;
+
+/** Answers the requests for certificates. */
+export class CertificateRequests {
+  readonly #context: TlsContext | undefined;
+  readonly #clock: Clock;
+  readonly #lifetimeMs: number;
+  readonly #queue: SigningQueue;
+
+  /** @param lifetimeMs How long the certificates are valid. */
+  constructor(context: TlsContext | undefined, clock: Clock, lifetimeMs: number) {
+    this.#context = context;
+    this.#clock = clock;
+    this.#lifetimeMs = lifetimeMs;
+    this.#queue = new SigningQueue(clock);
+  }
+
+  /**
+   * Returns certificates for the request's key: with a new id for a token, and with its own id for a worker.
+   *
+   * @throws {Error} A `PermissionError` if the peer may not ask; a `SecurityError` if signing is refused.
+   */
+  async answer({ op, request }: Request, comm: Comm, signal: AbortSignal): Promise<Joined> {
+    const context = this.#context;
+    const { joined, validTo = "" } = comm.tls?.peer ?? {};
+    // Without rules, the access guard admits ordinary certificates to every operation.
+    if (context === undefined || joined?.kind !== REQUESTERS[op].kind) {
+      throw refusal(comm, op, REQUESTERS[op].refused, context?.refusals);
+    }
+    // A connection stays open after its certificate has expired.
+    if (joined.kind === "token" && !(Date.parse(validTo) > this.#clock.time() * 1000)) {
+      throw refusal(comm, op, `${joined.id} expired at ${validTo}; make a new token`, context.refusals);
+    }
+    // Grouped by token, because its holder can get any number of worker ids.
+    await this.#queue.turn(`${op} ${joined.token}`, signal);
+    const { signRequest } = await import("../../security/join/sign_request.ts");
+    const signed = await signRequest(context, joined, request, this.#lifetimeMs);
+    const what = joined.kind === "token" ? `joined with ${joined.token}` : "renewed its certificate";
+    logger.info(
+      `Worker ${signed.id} ${what} from ${comm.peerAddress}, valid until ${signed.validTo.toISOString()}` +
+        (signed.clientCert === undefined ? "" : ". Its tasks may submit"),
+    );
+    return {
+      certificates: { worker: signed.workerCert, client: signed.clientCert ?? null },
+      trust: context.sharedPolicy(),
+    };
+  }
+}
