@@ -6,6 +6,7 @@ import { readUserFile } from "../../internal/user_files.ts";
 import { JOIN_OPERATIONS, type Revoke, type Revoked } from "../../protocol/messages/requests/joining.ts";
 import { mayRead } from "../../runtime/config/sources.ts";
 import { joinIdKind, tokenIdOf } from "../../security/join_ids.ts";
+import { looksLikeToken } from "../../security/material/token_text.ts";
 import { UsageError } from "../flags/flags.ts";
 import { printText } from "../program/run_as_process.ts";
 import { askOn, reachOwnScheduler } from "./job/requests.ts";
@@ -29,7 +30,6 @@ const TOKEN_BYTES = 1 << 20;
 export const REVOKE: Subcommand = {
   about: "Ends a worker that joined by token, for good; or withdraws a token",
   run: async (args) => {
-    const { decodeToken, looksLikeToken } = await import("../../security/join/token.ts");
     if (args.some((argument) => looksLikeToken(argument.replace(/^--token=/, "")))) {
       throw new UsageError("Give --token the id or the file of a token, not the token itself");
     }
@@ -40,16 +40,22 @@ export const REVOKE: Subcommand = {
     if ((operand === "") === (token === undefined)) {
       throw new UsageError("Give either the NAME of a worker, or --token");
     }
-    const request: Omit<Revoke, "op"> = token === undefined ? { kind: "worker", name: operand } : {
-      kind: "token",
-      name: joinIdKind(token) === "token" ? token : decodeToken(await readToken(token), `"${token}"`).id,
-    };
+    const request: Omit<Revoke, "op"> = token === undefined
+      ? { kind: "worker", name: operand }
+      : { kind: "token", name: await idOfToken(token) };
     await using comm = await reachOwnScheduler(target, "tokens");
     const revoked = await askOn(comm, JOIN_OPERATIONS.revoke, request, target.timeoutMs);
     printText(outcomeText(revoked));
     if (revoked.unsaved !== null) throw new Error(unsavedText(revoked.id, revoked.unsaved));
   },
 };
+
+/** Returns the id of the token that the value of `--token` stands for. */
+async function idOfToken(given: string): Promise<string> {
+  if (joinIdKind(given) === "token") return given;
+  const { decodeToken } = await import("../../security/join/token.ts");
+  return decodeToken(await readToken(given), `The token in "${given}"`).id;
+}
 
 async function readToken(path: string): Promise<Uint8Array> {
   try {

@@ -17,13 +17,14 @@ import { NANNY_OPERATIONS } from "./requests/nanny_operations.ts";
 import { WORKER_COMMANDS } from "./streams/scheduler_to_worker.ts";
 import { WORKER_STREAM } from "./streams/worker_to_scheduler.ts";
 
-/** The permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler. */
+/** The permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler, `t`oken. */
 const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
   ["O", { role: "client", access: "observe" }],
   ["S", { role: "client", access: "submit" }],
   ["A", { role: "client", access: "administer" }],
   ["w", { role: "worker", access: "submit" }],
   ["s", { role: "scheduler", access: "submit" }],
+  ["t", { role: "join", access: "observe" }],
 ];
 
 /** Returns who may use each operation of a table. */

@@ -70,7 +70,9 @@ class Tally {
 }
 
 function isObserver(comm: Comm): boolean {
-  return comm.tls?.peer.grant?.access === "observe";
+  // Not a token: many workers behind one NAT may wait for their certificates at once.
+  const grant = comm.tls?.peer.grant;
+  return grant?.role === "client" && grant.access === "observe";
 }
 
 /** Returns the key under which a comm is counted: its host, with read-only clients counted separately. */

@@ -13,20 +13,10 @@ import {
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
-import {
-  type Access,
-  ADMINISTER,
-  expecting,
-  named,
-  THE_SCHEDULER,
-  WORKERS,
-} from "../types/operation_table.ts";
+import { ADMINISTER, expecting, named, THE_SCHEDULER, TOKENS, WORKERS } from "../types/operation_table.ts";
 
 /** Maximum bytes of a public key or a signature. Real ones have about a hundred. */
 const BYTES_MAX = 2048;
-
-/** Only the holder of a token. No other operation admits it. */
-const TOKENS: Access = { roles: ["join"] };
 
 /**
  * Whom the scheduler trusts: a `SharedPolicy` of `security/`, which validates the contents. A worker that has
@@ -141,8 +131,8 @@ function certificateRequest<const Op extends "join_cluster" | "renew_certificate
     }
     if (Object.keys(others).length > 0) {
       throw new MessageError(
-        `Cannot handle "${op}": a request has only a public key and a proof, because the scheduler chooses ` +
-          "the certificate's names, role and lifetime",
+        `Cannot handle "${op}": field "request" must be only a public key and a proof, because the ` +
+          "scheduler chooses the certificate's names, role and lifetime",
       );
     }
     // Copy, because a view would keep the whole message in memory while the request waits.

@@ -4,9 +4,18 @@ import type { Comm } from "../../../comm/core/comm.ts";
 import { connect } from "../../../comm/core/connect.ts";
 import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
 import { call } from "../../../comm/rpc/send_recv.ts";
-import { type ClusterTrust, JOIN_OPERATIONS } from "../../../protocol/messages/requests/joining.ts";
+import {
+  type CertificateRequest,
+  type ClusterTrust,
+  JOIN_OPERATIONS,
+  type Joined,
+  type Revoke,
+  type Revoked,
+} from "../../../protocol/messages/requests/joining.ts";
+import type { Operation } from "../../../protocol/messages/types/operation_table.ts";
 import { makeRequest } from "../../../security/join/certificate_request.ts";
 import { decodeToken } from "../../../security/join/token.ts";
+import { idIn } from "../../../security/join_ids.ts";
 import type { TlsRole } from "../../../security/roles.ts";
 import type { Security } from "../../../security/security.ts";
 import { parseCertificate } from "../../../security/x509/certificate.ts";
@@ -39,8 +48,9 @@ export async function requestOn(
   requester: string,
 ): Promise<Member> {
   const { key, request } = await makeRequest(requester);
-  const { certificates: { worker, client }, trust } = await call(comm, JOIN_OPERATIONS[op], { request });
-  const [id = ""] = /worker-\w+-\w+/.exec(JSON.stringify(parseCertificate(worker).subject)) ?? [];
+  const row: Operation<CertificateRequest<typeof op>, Joined> = JOIN_OPERATIONS[op];
+  const { certificates: { worker, client }, trust } = await call(comm, row, { request });
+  const id = idIn(parseCertificate(worker), "worker") ?? "";
   const security = {
     tlsCaFile: trust.ca ?? "",
     tlsWorkerCert: worker,
@@ -60,4 +70,15 @@ export async function join(address: string, token: string): Promise<Member> {
 export async function renew(address: string, { id, security }: Member): Promise<Member> {
   await using comm = await dialAs(address, security, "worker");
   return await requestOn(comm, "renew_certificate", id);
+}
+
+/** Asks for a revocation, with the client's certificate in `security`. */
+export async function revoke(
+  address: string,
+  security: Security,
+  kind: Revoke["kind"],
+  name: string,
+): Promise<Revoked> {
+  await using comm = await dialAs(address, security, "client");
+  return await call(comm, JOIN_OPERATIONS.revoke, { kind, name });
 }
