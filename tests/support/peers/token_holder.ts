@@ -67,7 +67,7 @@ export async function join(address: string, token: string): Promise<Member> {
 }
 
 /** Renews a member's certificates. */
-export async function renew(address: string, { id, security }: Member): Promise<Member> {
+export async function renew(address: string, { id, security }: Omit<Member, "trust">): Promise<Member> {
   await using comm = await dialAs(address, security, "worker");
   return await requestOn(comm, "renew_certificate", id);
 }
