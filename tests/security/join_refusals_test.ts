@@ -1,7 +1,7 @@
 // The refusals of joining, over real TLS, with and without authorization rules.
 import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { connect } from "node:tls";
-import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
+import { Client, Config, Scheduler, type Security, Worker } from "../../mod.ts";
 import { connect as dial } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
@@ -193,8 +193,9 @@ const REFUSALS: Readonly<Record<string, (setting: Setting) => Promise<unknown>>>
 
 for (const [rules, more] of [["with", { authorization: PKI.rules }], ["without", {}]] as const) {
   const security = { ...PKI.security, ...more };
+  const config = new Config(); // or revocations would be saved in the user's own files
   const start = () =>
-    Scheduler.start({ host: "127.0.0.1", port: 0, security, dashboardAddress: "127.0.0.1:0" });
+    Scheduler.start({ host: "127.0.0.1", port: 0, security, config, dashboardAddress: "127.0.0.1:0" });
 
   for (const [what, check] of Object.entries(REFUSALS)) {
     Deno.test(`Scheduler ${rules} rules refuses ${what}`, async () => {
