@@ -21,6 +21,7 @@ export const BENCHMARKS = {
   ),
   "bag-large": program("bench/bag/large.ts", "A shuffle that is larger than memory, with a killed worker"),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
+  relay: program("bench/relay.ts", "Transfers from a worker without an open port, compared with direct ones"),
   compare: program(
     "bench/compare_revisions.ts",
     "Two git revisions of this package; fails if the newer is slower",

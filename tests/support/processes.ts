@@ -255,3 +255,8 @@ export function isAlive(pid: number): boolean {
     return false;
   }
 }
+
+/** Returns the resident memory of a process, or its peak, in bytes. Needs Linux. */
+export function statusBytes(pid: number, field: "VmRSS" | "VmHWM"): number {
+  return 1024 * Number(Deno.readTextFileSync(`/proc/${pid}/status`).match(`${field}:\\s+(\\d+)`)?.[1]);
+}

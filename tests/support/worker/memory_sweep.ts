@@ -9,6 +9,7 @@ import { Client, type Future, Nanny, Scheduler, Security, wait } from "../../../
 import { codeOf, messageOf } from "../../../internal/errors.ts";
 import { printLine } from "../../../tools/common/run.ts";
 import { Folder } from "../files/files.ts";
+import { statusBytes } from "../processes.ts";
 import { BAG_FILES, BAG_JOBS } from "./memory_sweep_bags.ts";
 
 const MIB = 2 ** 20;
@@ -81,10 +82,6 @@ function family(pid: number): number[] {
     }
   });
   return [pid, ...lists.join(" ").split(" ").filter(Boolean).map(Number)];
-}
-
-function statusBytes(pid: number, field: "VmRSS" | "VmHWM"): number {
-  return 1024 * Number(Deno.readTextFileSync(`/proc/${pid}/status`).match(`${field}:\\s+(\\d+)`)?.[1]);
 }
 
 function printFailure(name: string, error: unknown): void {
