@@ -188,7 +188,12 @@ function describeTls({ tls }: Comm, lines: Line[]): void {
     "TLS",
     tls === undefined ? "no: plain text, anybody on the way can read it" : `${tls.protocol}, ${tls.cipher}`,
   ]);
-  if (tls?.peer.grant !== undefined) lines.push(["peer's role", grantLine(tls.peer.grant)]);
+  const { grant, joined } = tls?.peer ?? {};
+  if (grant === undefined) return;
+  lines.push([
+    "peer's role",
+    joined ? `${grantText(grant)} that joined by ${joined.token}` : grantLine(grant),
+  ]);
 }
 
 async function roleOf(comm: Comm, signal: AbortSignal): Promise<{ type: unknown; text: string }> {

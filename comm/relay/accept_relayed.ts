@@ -65,5 +65,5 @@ function admitCaller({ address, chain }: RelayedCaller, tunnel: TlsInfo, context
   if (chain === null) return undefined;
   const peer = { way: "accept", address: withoutScheme(address), own: own(context) } as const;
   const tls = checkPeer({ ...tunnel, authorized: true, certificate: chain[0] }, context, peer);
-  return { peer, ...admit(tls, { sent: chain, linked: undefined }, context, peer, { isOpen: true }) };
+  return { peer, ...admit(tls, { sent: chain, linked: undefined }, context, peer, {}) };
 }

@@ -33,11 +33,6 @@ export interface PeerTerms {
   readonly expect?: "scheduler" | "worker" | undefined;
   /** Whether a listener trusts its context's token issuer. @default {false} */
   readonly acceptsTokens?: boolean | undefined;
-  /**
-   * Whether the peer showed its certificates earlier, on a connection that is still open, as a caller does
-   * to the relay. Their expiry is then ignored. @default {false}
-   */
-  readonly isOpen?: boolean | undefined;
 }
 
 /**
@@ -50,16 +45,14 @@ export function admit(
   shown: PresentedCertificates,
   context: TlsContext,
   peer: TlsPeer,
-  { expect, acceptsTokens = false, isOpen = false }: PeerTerms,
+  { expect, acceptsTokens = false }: PeerTerms,
 ): AdmittedPeer {
   const chain = readChain(shown, peer);
   const cas = context.trust.anchors(acceptsTokens);
   checkEncoding(chain, context, peer);
   const now = new Date();
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
-  const verdict = isOpen
-    ? context.trust.keep(chain)
-    : context.trust.admit(chain, { now, purpose }, acceptsTokens);
+  const verdict = context.trust.admit(chain, { now, purpose }, acceptsTokens);
   if ("kind" in verdict) {
     const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
     throw policyRefusal(

@@ -8,14 +8,17 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
+import { securityMetrics } from "../../comm/http/process_metrics.ts";
+import { exposition, metricsWith } from "../../comm/http/prometheus_format.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { makeRequest } from "../../security/join/certificate_request.ts";
 import { signRequest } from "../../security/join/sign_request.ts";
 import { decodeToken, tokenContext } from "../../security/join/token.ts";
 import { joinedOf, joinUris } from "../../security/join_ids.ts";
+import { Credentials } from "../../security/live/credentials.ts";
 import { loadTlsContext, type TlsContext } from "../../security/live/tls_context.ts";
-import { admit, type PeerTerms } from "../../security/live/verify_peer.ts";
+import type { PeerTerms } from "../../security/live/verify_peer.ts";
 import { loadSigner, type Pair } from "../../security/material/certificate_authority.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
@@ -27,8 +30,6 @@ import {
   makeCertificate,
   makeKeys,
 } from "../../security/x509/issue_certificate.ts";
-import { readPem } from "../../security/x509/pem.ts";
-import { checkPeer } from "../../security/handshake_policy.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786";
@@ -154,7 +155,7 @@ Deno.test("a scheduler does not trust the token issuer when it dials", async () 
     uris: joinUris("token", "token-0123456789ab"),
   });
   await using made = await link(await loadTlsContext(pki.security, "scheduler"), await asWorker(server));
-  assertRefused(made.atDialler, "refused");
+  assertRefused(made.atDialler, "does not lead to the CA");
 });
 
 Deno.test("the key of an issuer can sign nothing but its own kind of certificate", async () => {
@@ -308,19 +309,14 @@ Deno.test("TlsContext.replaceCertificate presents a renewal with the same identi
   assertEquals([after.identity, after.serial], [before.identity, parseCertificate(cert).serial]);
 });
 
-Deno.test("admit ignores the expiry of a certificate from a connection that is still open, but not its revocation", async () => {
-  const { id, security } = await pki.joined({ lifetimeMs: -60_000 });
-  const sent = readPem(security.tlsWorkerCert ?? "").map(({ content }) => content);
-  const context = await loadTlsContext(pki.security, "worker");
-  const peer = { way: "accept", address: "127.0.0.1:1", own: "" } as const;
-  const tls = checkPeer(
-    { authorized: true, certificate: sent[0], protocol: "TLSv1.3", cipher: "" },
-    context,
-    peer,
-  );
-  const judge = (isOpen: boolean) => admit(tls, { sent, linked: undefined }, context, peer, { isOpen });
-  assertThrows(() => judge(false), Error, "has expired");
-  assertEquals(judge(true).tls.peer.joined?.id, id);
-  context.receive({ revoked: [id] });
-  assertThrows(() => judge(true), Error, "is revoked");
+Deno.test("the expiry metric, on which alerts fire two weeks ahead, leaves out a joined worker's certificate", async () => {
+  const labelsOf = async (security: Security) => {
+    await using credentials = new Credentials(await loadTlsContext(security, "worker"));
+    const text = exposition(securityMetrics(metricsWith("worker"), credentials.facts()));
+    return Array.from(text.matchAll(/certificate="(\w+)"/g), ([, label]) => label);
+  };
+  assertEquals([await labelsOf(pki.security), await labelsOf((await pki.joined()).security)], [
+    ["own", "ca"],
+    ["ca"],
+  ]);
 });
