@@ -114,7 +114,7 @@ function replaceBlocks(
   return { replaced, found };
 }
 
-/** Returns the certificate of `role`, or of an issuer, in a role's file, as PEM. Default: the first role's. */
+/** Returns the certificate of a role or issuer in a role's file, as PEM. Default: the first role's. */
 export function certificateIn(text: string, role?: TlsRole | typeof ISSUERS[number]): string | undefined {
   const pattern = new RegExp(
     `^ +${role ?? "\\w+"}:\\s+cert: \\|\\s+(-+BEGIN CERTIFICATE[^]*?END CERTIFICATE-+)`,

@@ -3,7 +3,7 @@
 import { addressHostPort } from "../../comm/core/address.ts";
 import { isLoopback } from "../../comm/core/host_resolution.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { needsDeno, runtime } from "../../internal/js_runtime_compat.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { decodeToken, encodeToken, type JoinToken, makeToken } from "../../security/join/token.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/tls_context.ts";
@@ -49,6 +49,7 @@ export async function createToken(args: readonly string[]): Promise<undefined> {
   const flags = parseFlags(args, FLAGS);
   const { on, text: { ttl = "1h", output = "-", address: given }, positional } = flags;
   if (on["help"] === true) return void printText(helpText(`${commandLine("token")} [OPTIONS]`, ABOUT, FLAGS));
+  needsDeno("dask token");
   if (positional.length > 0) {
     throw new UsageError(
       "token takes only options: name the scheduler's file with --config, and the token's with --output",

@@ -190,7 +190,7 @@ export class TlsContext implements TlsContextOptions {
           "restart the process",
       );
     }
-    // The certificate in the settings may have expired since it was replaced, and the CA since it was received.
+    // The certificate and the CA in the settings may have expired since they were replaced.
     const { cert, key } = ROLE_FIELDS[this.role];
     const current = {
       ...wanted,
@@ -245,7 +245,7 @@ export class TlsContext implements TlsContextOptions {
     this.connections.recheck(this.trust, this.refusals);
   }
 
-  /** Calls `changed` after every reload, new certificate and received policy, until the returned function is called. */
+  /** Calls `changed` after every reload, renewal and new policy, until the returned function is called. */
   onChange(changed: () => void): () => void {
     this.#onChange.add(changed);
     return () => void this.#onChange.delete(changed);

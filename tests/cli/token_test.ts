@@ -30,7 +30,7 @@ async function fails(code: number, why: string, ...args: string[]): Promise<void
   assertStringIncludes(ran.stderr, why);
 }
 
-/** Returns the certificates that the scheduler of the file `path` signs for a token; undefined if it refuses. */
+/** Returns what the scheduler of the file `path` signs for a token; undefined if it refuses the token. */
 async function signedFor(path: string, text: string): Promise<string | undefined> {
   const { context } = await loadCommOptions(undefined, "scheduler", loadConfig({ path, env: {} }));
   assert(context !== undefined);
