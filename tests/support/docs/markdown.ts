@@ -199,7 +199,7 @@ export function isSelfContained({ language, text }: Block): boolean {
 export function withOwnDask(block: Block): Block {
   if (block.language !== "sh") return block;
   const text = block.text.replace(/^dask (\w+)/, (_, command) => {
-    const permission = command === "certs" ? "--allow-write" : "--allow-net";
+    const permission = ["certs", "token"].includes(command) ? "--allow-write" : "--allow-net";
     return `deno run --allow-read ${permission} jsr:@dask/distributed/dask ${command}`;
   });
   return { ...block, text };
