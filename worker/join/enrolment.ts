@@ -7,7 +7,6 @@ import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
 import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import { isOutage, RpcError } from "../../comm/rpc/errors.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { messageOf } from "../../internal/errors.ts";
 import {
   type CertificateRequest,
   JOIN_OPERATIONS,
@@ -165,7 +164,10 @@ function onlyRefusal(error: unknown): Error {
   throw error;
 }
 
-/** Replaces the error of a dial that the scheduler refused, which it does without giving a reason. */
+/** Explains a refused dial. `text` is for a refusal by the scheduler, which gives no reason. */
 function explained(error: unknown, text: string): unknown {
-  return isRefusedByPeer(error) ? new SecurityError(text, { cause: error }) : error;
+  if (isRefusedByPeer(error)) return new SecurityError(text, { cause: error });
+  if (!(error instanceof CommAuthError)) return error;
+  const why = error.message.replace('"tlsCaFile"', "the token"); // a joined worker has no such file
+  return new SecurityError(`${why}. The token may be for another cluster`, { cause: error });
 }

@@ -1,0 +1,94 @@
+/** `dask worker --join`, as a process. */
+
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { TokenCluster, workerIdIn } from "../support/clusters/token_cluster.ts";
+import { Folder } from "../support/files/files.ts";
+import { JoinPki } from "../support/pki/join_pki.ts";
+import { roleCommand, runToEnd, startRole, TestProcess } from "../support/processes.ts";
+
+const MODES = { "without a nanny": [], "with nannies": ["--allow-run"] };
+
+/** Returns the arguments and environment of the children of a process; on Linux. */
+function childrenOf(pid: number): string[] {
+  const threads = Array.from(Deno.readDirSync(`/proc/${pid}/task`), ({ name }) => name);
+  const children = threads.flatMap((id) =>
+    Deno.readTextFileSync(`/proc/${pid}/task/${id}/children`).match(/\d+/g) ?? []
+  );
+  return children.map((id) =>
+    ["cmdline", "environ"].map((file) => Deno.readTextFileSync(`/proc/${id}/${file}`)).join()
+  );
+}
+
+for (const [mode, permissions] of Object.entries(MODES)) {
+  Deno.test(`worker --join - starts workers that are revoked singly, and hand over results on SIGTERM, ${mode}`, async () => {
+    await using cluster = await TokenCluster.start({ journal: true });
+    const { client } = cluster;
+    const token = await cluster.token();
+    const args = ["--join", "-", "--nworkers", "3", "--nthreads", "1", "--name", "w"];
+    await using process = new TestProcess({
+      command: roleCommand("worker.ts", args, permissions),
+      stdin: "piped",
+    });
+    await process.write(`${token}\n`);
+    await process.closeInput();
+    await process.line(/(Registered to:[^]*){3}/);
+    assertEquals(new Set(process.stderr.match(/(?<=Joined as )[\w-]+/g)).size, 3);
+    if (Deno.build.os === "linux" && permissions.length > 0) {
+      const children = childrenOf(process.pid);
+      assertEquals(children.map((text) => /dasktoken|PRIVATE KEY/.test(text)), [false, false, false]);
+    }
+
+    await cluster.revoke("w-2");
+    await process.line(/has revoked this worker/);
+    await cluster.worker({ security: cluster.pki.security });
+    // Scattered values can't be computed again.
+    const values = [
+      await client.scatter("a", { workers: ["w-0"] }),
+      await client.scatter("b", { workers: ["w-1"] }),
+    ];
+    process.kill("SIGTERM");
+    assertEquals((await process.ended).code, 3, process.stderr);
+    assertEquals(await client.submit((a: string, b: string) => a + b, values[0]!, values[1]!).result(), "ab");
+    assert(!/dasktoken|PRIVATE KEY|without having moved/.test(process.stderr), process.stderr);
+  });
+}
+
+Deno.test("worker --identity-directory keeps its id after a kill, and exits with 3 when it is revoked", async () => {
+  await using cluster = await TokenCluster.start({ journal: true });
+  const file = cluster.folder.file("token", await cluster.token());
+  const directory = `${cluster.folder.path}/identity`;
+  const args = ["--join", file, "--identity-directory", directory, "--nthreads", "1"];
+  const start = () => startRole("worker.ts", args, [`--allow-write=${directory}`, "--allow-run"]);
+  await using first = start();
+  await first.line(/Registered to:/);
+  await first[Symbol.asyncDispose]();
+  await Deno.writeTextFile(file, await cluster.token({ ttlMs: -1000 }));
+
+  await using second = start();
+  await second.line(/Registered to:/);
+  assertEquals(workerIdIn(second.stderr), workerIdIn(first.stderr));
+  await cluster.revoke(workerIdIn(first.stderr));
+  assertEquals((await second.ended).code, 3, second.stderr);
+  assertStringIncludes(second.stderr, "The scheduler has revoked this worker");
+  assert(!second.stderr.includes("Restarting worker"), second.stderr);
+});
+
+Deno.test("worker --join refuses a wrong command line before it connects, without quoting the token", async () => {
+  using folder = new Folder();
+  const token = await (await JoinPki.make()).token("tls://127.0.0.1:1");
+  const file = folder.file("token", token);
+  const cases: [args: string[], code: number, RegExp][] = [
+    [["--join", token], 2, /can't be given on the command line/],
+    [[`--join=${token}`], 2, /can't be given on the command line/],
+    [[token], 2, /can't be given on the command line/],
+    [["--join", file, "--tls-cert", file], 2, /--tls-cert can't be used with --join/],
+    [["--join", file, "tls://127.0.0.1:2"], 2, /token is for the scheduler at "tls:\/\/127.0.0.1:1"/],
+    [["--join", "-"], 1, /token on standard input.*empty/],
+    [["--join", file, "--identity-directory", folder.path], 1, /add --allow-write=/],
+  ];
+  await Promise.all(cases.map(async ([args, expected, pattern]) => {
+    const { code, stdout, stderr } = await runToEnd({ command: roleCommand("worker.ts", args) });
+    assertMatch(stderr, pattern);
+    assertEquals([code, (stdout + stderr).includes(token.slice(100, 130))], [expected, false]);
+  }));
+});
