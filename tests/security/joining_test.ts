@@ -8,9 +8,12 @@ import {
   Scheduler,
   type SchedulerOptions,
   type Security,
+  Worker,
 } from "../../mod.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { openJournalFile } from "../../scheduler/journal/sqlite_store.ts";
 import type { JournalStore } from "../../scheduler/journal/store.ts";
 import { summarizeJournal } from "../../scheduler/journal_summary.ts";
@@ -179,6 +182,18 @@ Deno.test("A revoked worker's task runs on another worker, and does not count as
   await revoke(address, security, "worker", "joined");
   await cluster.addWorker();
   assertEquals(await future.result(), 42);
+});
+
+Deno.test("An ordinary worker closes its connections with a worker that is revoked", async () => {
+  using _log = new LogWatch();
+  await using scheduler = await start();
+  await using worker = await Worker.start(scheduler.address, { security, nthreads: 1 });
+  const [revoked, other] = [await PKI.joined(), await PKI.joined()];
+  await using ofRevoked = await dialAs(worker.address, revoked.security, "worker");
+  await using ofOther = await dialAs(worker.address, other.security, "worker");
+  await revoke(scheduler.address, security, "worker", revoked.id);
+  await assertRejects(() => ofRevoked.read(), CommClosed);
+  assertEquals(await call(ofOther, WORKER_OPERATIONS.echo, { data: 1 }), 1);
 });
 
 Deno.test("A revocation in the journal survives restarts, also after a shutdown of the cluster", async () => {
