@@ -44,12 +44,14 @@ Deno.test("README.md's two machines run from a registry and an empty cache, and 
     };
     const start = { cwd: folder, env };
     const shell = (line: string): [string, ...string[]] => ["sh", "-c", `exec ${line}`];
-    const [creating = "", scheduling, working = ""] = block("sh", "dask certs").replaceAll(/ *#.*/g, "")
-      .split("\n");
-    for (const line of [block("sh", "deno install"), creating]) {
+    const run = async (line: string) => {
       const { code, stderr } = await runToEnd({ ...start, command: shell(line) });
       assertEquals(code, 0, stderr);
-    }
+    };
+    const [creating = "", inviting, scheduling, working = ""] = block("sh", "dask certs")
+      .replaceAll(/ *#.*/g, "").split("\n");
+    await run(block("sh", "deno install"));
+    await run(creating);
     await using scheduler = new TestProcess({
       ...start,
       command: shell(`${scheduling} --host 127.0.0.1 --port 0`),
@@ -57,18 +59,15 @@ Deno.test("README.md's two machines run from a registry and an empty cache, and 
     });
     const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
 
-    /** Copies a role's file, with the address at which the test's scheduler listens. */
-    const copy = async (role: string, to: string) => {
-      const text = await Deno.readTextFile(`${folder}/certs/${role}.yaml`);
-      assertStringIncludes(text, WRITTEN_ADDRESS);
-      await Deno.writeTextFile(`${to}/${role}.yaml`, text.replace(WRITTEN_ADDRESS, address));
-    };
+    await run(`${inviting} --address ${address}`);
     const other = await Deno.makeTempDir({ dir: folder });
-    await copy("worker", other);
+    await Deno.copyFile(`${folder}/token`, `${other}/token`);
     await using worker = new TestProcess({ cwd: other, env, command: shell(working), name: "worker" });
     await worker.line(/Registered to:\s+tls:/, { deadline: 120 });
 
-    await copy("client", `${folder}/certs`);
+    const settings = await Deno.readTextFile(`${folder}/certs/client.yaml`);
+    assertStringIncludes(settings, WRITTEN_ADDRESS);
+    await Deno.writeTextFile(`${folder}/certs/client.yaml`, settings.replace(WRITTEN_ADDRESS, address));
     const program = block("ts", "// main.ts: deno run");
     await Deno.writeTextFile(`${folder}/main.ts`, program);
     const command = /^\/\/ main\.ts: (.*)$/m.exec(program)?.[1] ?? "";

@@ -42,7 +42,8 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
   };
   const run = (...args: Parameters<typeof start>) => finish(start(...args));
   const startWorker = async (host: Host, flags: string) => {
-    const worker = host.start(`dask worker --config worker.yaml --nthreads 1 ${flags}`);
+    const credentials = host === a ? "--join token" : "--config worker.yaml";
+    const worker = host.start(`dask worker ${credentials} --nthreads 1 ${flags}`);
     await worker.line(/Registered to/);
     return worker;
   };
@@ -53,14 +54,14 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
       TWO_MACHINES.matchAll(/^(?:deno install|dask) [^#\n]+/gm),
       ([line]) => line.replace("10.0.0.5", head.address),
     );
-    const [install = "", certs = "", scheduler = "", worker] = commands;
-    assertEquals(worker?.trim(), "dask worker --config worker.yaml");
+    const [install = "", certs = "", token = "", scheduler = "", worker] = commands;
+    assertEquals(worker?.trim(), "dask worker --join token");
     await Promise.all([head, a, b].map((host) => host.run(install)));
     await head.run(certs);
+    await head.run(token);
     await head.start(scheduler).line(/Scheduler at/);
-    for (const host of [a, b]) {
-      host.write("home/worker.yaml", Deno.readTextFileSync(head.outside("home/certs/worker.yaml")));
-    }
+    a.write("home/token", Deno.readTextFileSync(head.outside("home/token")));
+    b.write("home/worker.yaml", Deno.readTextFileSync(head.outside("home/certs/worker.yaml")));
     workers.push(
       ...await Promise.all([startWorker(a, "--name a"), startWorker(b, "--name b --executor processes")]),
     );
