@@ -129,7 +129,7 @@ class Reader {
       if (this.#rest.length === 0) {
         const chunk = await this.#read();
         if (chunk === null) return undefined;
-        this.#rest = chunk.slice();
+        this.#keep(chunk);
       }
       const part = this.#rest.subarray(0, length - at);
       body.set(part, at);

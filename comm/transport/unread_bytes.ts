@@ -5,6 +5,7 @@
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";
+import { freeChunk } from "../../internal/free_chunk.ts";
 import { SLICE_BYTES } from "./write_queue.ts";
 
 /** A piece with fewer bytes does not begin a block, so that small messages tie up little memory. */
@@ -12,7 +13,7 @@ const BULK_BYTES = 4096;
 /** Maximum number of unused blocks that this thread keeps: 6 MiB. */
 const FREE_MAX = 64;
 
-const free: ArrayBufferLike[] = [];
+const free: ArrayBuffer[] = [];
 
 /** Consecutive bytes. Those of a block start at its beginning, and grow until it is full or read. */
 interface Piece {
@@ -26,7 +27,7 @@ export class UnreadBytes {
   length = 0;
   readonly #pieces = new Fifo<Piece>();
   /** The block that the reader is using. */
-  #lent: ArrayBufferLike | undefined = undefined;
+  #lent: ArrayBuffer | undefined = undefined;
 
   /** Adds bytes without copying them. They must stay valid. */
   push(bytes: Uint8Array): void {
@@ -54,9 +55,12 @@ export class UnreadBytes {
 
   /** Removes and returns the next bytes, if there are any. They are valid until the next call. */
   shift(): Uint8Array | undefined { // hot: per batch
-    if (this.#lent !== undefined && free.length < FREE_MAX) free.push(this.#lent);
+    if (this.#lent !== undefined) {
+      if (free.length < FREE_MAX) free.push(this.#lent);
+      else freeChunk(this.#lent);
+    }
     const piece = this.#pieces.shift();
-    this.#lent = piece?.isBlock === true ? piece.bytes.buffer : undefined;
+    this.#lent = piece?.isBlock === true ? piece.bytes.buffer as ArrayBuffer : undefined;
     this.length -= piece?.bytes.length ?? 0;
     return piece?.bytes;
   }

@@ -2,6 +2,9 @@
 
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { from } from "../../bag.ts";
+import { connect, type ConnectOptions } from "../../comm/core/connect.ts";
+import { loadCommOptions } from "../../comm/core/options_from_config.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
 import {
   type Actor,
   Client,
@@ -14,13 +17,17 @@ import {
   Worker,
   workerClient,
 } from "../../mod.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { LogWatch } from "../support/logs.ts";
 import { freePort } from "../support/network/free_port.ts";
 import { startDecoy } from "../support/network/relayed.ts";
 import { TcpProxy } from "../support/network/tcp_proxy.ts";
+import { registration } from "../support/peers/registration.ts";
 
 const config = new Config();
+/** For a scheduler whose dial-back must fail: it takes as long. */
+const impatient = config.with({ "distributed.comm.timeouts.connect": "1s" }, "a test");
 const security = await Security.temporary();
 const common = { security, config, nthreads: 1 };
 
@@ -115,7 +122,6 @@ Deno.test("Relayed workers exchange results, take scattered values, run calls, s
 
 Deno.test("A worker whose port is closed is relayed, also without TLS", async () => {
   using _log = new LogWatch();
-  const impatient = config.with({ "distributed.comm.timeouts.connect": "1s" }, "a test");
   const place = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   await using scheduler = await Scheduler.start({ ...place, config: impatient });
   const hidden = { listenAddress: "tcp://127.0.0.1:0", contactAddress: `tcp://127.0.0.1:${freePort()}` };
@@ -178,4 +184,24 @@ Deno.test('A scheduler with "relay" among its blocked handlers refuses a worker 
     /can't reach the worker at its contact address .*another worker answers there, "decoy"/,
   );
   assertEquals(scheduler.identity().nWorkers, 0);
+});
+
+Deno.test("A Python worker that can't be dialled is refused, and can't take a relayed address", async () => {
+  using _log = new LogWatch();
+  await using stack = new AsyncDisposableStack();
+  const { scheduler } = await start(stack, { config: impatient });
+  const asPython: unknown = {
+    ...await loadCommOptions(security, "worker", config),
+    handshake: { javascript: undefined },
+  };
+  const cases = [
+    [`tls://127.0.0.1:${freePort()}`, /can't reach the worker at its contact address/],
+    ["tls://a.0123456789abcdef.relay.invalid:1", /this worker can't be relayed/],
+  ] as const;
+  for (const [address, reason] of cases) {
+    await using comm = await connect(scheduler.address, asPython as ConnectOptions);
+    const reply = await call(comm, SCHEDULER_OPERATIONS["register-worker"], registration(address, "python"));
+    assertEquals([reply.status, reply.relay], ["error", undefined]);
+    assertMatch(reply.message ?? "", reason);
+  }
 });

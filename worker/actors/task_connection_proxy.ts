@@ -3,6 +3,7 @@
  * bytes between the socket and the task's thread or process.
  */
 
+import { freeChunk } from "../../internal/free_chunk.ts";
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
 import type { HandshakeStamp } from "../../comm/core/comm.ts";
@@ -16,7 +17,6 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import {
-  freeChunk,
   type ProxiedSandbox,
   type ProxyMessage,
   type ProxyServer,

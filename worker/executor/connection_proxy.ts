@@ -77,13 +77,6 @@ export type StartProxy = (answer: (message: ProxyMessage) => void, sandbox?: Pro
 /** The error with which an executor that has no proxy refuses to open a connection. */
 export const NO_PROXY_ERROR = "only tasks can open connections through the worker";
 
-/**
- * Frees a large chunk at once. Left as garbage, the chunks of large values would trigger full collections.
- */
-export function freeChunk(bytes: ArrayBuffer): void {
-  if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
-}
-
 /** An acknowledgement is due after 32 KiB or 16 chunks, whichever comes first. */
 const RECEIPT_BYTES = 32 * 1024;
 const RECEIPT_PIECES = 16;

@@ -2,12 +2,14 @@
  * Buffers the chunks that a TLS socket receives until they are read.
  *
  * A dialled socket writes into this queue's buffers (the `onread` option), which are reused once the reader
- * is done with them. An accepted socket has no such option, and allocates its own chunks (`data` events).
- * Either way, the socket is paused when the reader falls behind.
+ * is done with them. An accepted socket has no such option, and allocates its own chunks (`data` events),
+ * which are freed at that point. Either way, the socket is paused when the reader falls behind.
  *
  * A socket never writes directly into the reader's memory. That memory may be a `SharedArrayBuffer`, for
  * which the `onread` of Deno 2.9.10 reports bytes that it has not written.
  */
+
+import { freeChunk } from "../../../internal/free_chunk.ts";
 
 /** Size of a receive buffer in bytes. A larger one gains nothing, because a TLS record has at most 16 KiB. */
 const BUFFER_BYTES = 64 * 1024;
@@ -120,7 +122,9 @@ export class ReceiveBuffer {
     const lent = this.#lent;
     if (lent === undefined) return;
     this.#lent = undefined;
-    this.#reuse(lent);
+    // Left to the garbage collector, the chunks of a fast transfer would pile up to more than 100 MiB.
+    if (!this.#used.has(lent.buffer) && ownsBuffer(lent)) freeChunk(lent.buffer);
+    else this.#reuse(lent);
   }
 
   #reuse({ buffer }: Uint8Array): void {
@@ -138,4 +142,9 @@ export class ReceiveBuffer {
     this.#waiting = undefined;
     if (waiting !== undefined) settle(waiting);
   }
+}
+
+/** Whether a chunk is all of its buffer, and so no part of a pool. */
+function ownsBuffer(chunk: Uint8Array): chunk is Uint8Array<ArrayBuffer> {
+  return chunk.buffer instanceof ArrayBuffer && chunk.length === chunk.buffer.byteLength;
 }

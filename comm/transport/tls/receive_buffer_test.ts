@@ -93,3 +93,13 @@ Deno.test("ReceiveBuffer allocates no memory for chunks that it discards", () =>
   }
   assertEquals(buffers.size, 1);
 });
+
+Deno.test("ReceiveBuffer frees a socket's large chunk at the next read, unless it is part of a buffer", async () => {
+  const receiveBuffer = new ReceiveBuffer();
+  const [whole, part] = [new Uint8Array(65_536), new Uint8Array(65_536).subarray(1)];
+  for (const chunk of [whole, part]) receiveBuffer.push(chunk);
+  receiveBuffer.end();
+  assertEquals((await receiveBuffer.read())?.length, 65_536);
+  while (await receiveBuffer.read() !== null);
+  assertEquals([whole.length, part.length], [0, 65_535]);
+});

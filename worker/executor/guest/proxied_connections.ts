@@ -2,7 +2,8 @@
 
 import type { SocketAddress } from "../../../internal/node_socket_adapter.ts";
 import type { ExpectedPeer, ProxiedStream } from "../../../runtime/task_client_interface.ts";
-import { freeChunk, type ProxyMessage, Receipts } from "../connection_proxy.ts";
+import { freeChunk } from "../../../internal/free_chunk.ts";
+import { type ProxyMessage, Receipts } from "../connection_proxy.ts";
 
 type Post = (message: ProxyMessage) => void;
 
