@@ -139,8 +139,10 @@ export interface Comm extends AsyncDisposable {
    * Forwards everything between this comm and `other`, with back-pressure and without decoding it, until
    * either closes. Then closes both. Never rejects. Neither may have a read pending. Absent for in-process
    * comms.
+   *
+   * @param onForwarded Called with the number of bytes of each chunk.
    */
-  splice?(other: Comm): Promise<void>;
+  splice?(other: Comm, onForwarded?: (bytes: number) => void): Promise<void>;
   /**
    * Returns a comm that continues this connection with the peer at the far end of the relay, beginning with
    * requests. Only that comm may be used afterwards. Absent for in-process comms.

@@ -350,16 +350,17 @@ class StreamComm implements Comm {
     return comm;
   }
 
-  async splice(other: Comm): Promise<void> {
-    if (other instanceof StreamComm) await Promise.all([this.#forwardTo(other), other.#forwardTo(this)]);
-    else [this, other].forEach((comm) => comm.abort());
+  async splice(other: Comm, onForwarded?: (bytes: number) => void): Promise<void> {
+    if (!(other instanceof StreamComm)) return [this, other].forEach((comm) => comm.abort());
+    await Promise.all([this.#forwardTo(other, onForwarded), other.#forwardTo(this, onForwarded)]);
   }
 
-  async #forwardTo(other: StreamComm): Promise<void> {
+  async #forwardTo(other: StreamComm, onForwarded?: (bytes: number) => void): Promise<void> {
     try {
       this.#checkIdle("relaying");
       for (let chunk = await this.#stream.read(); chunk !== null; chunk = await this.#stream.read()) {
         this.#receivedBytes += chunk.byteLength;
+        onForwarded?.(chunk.byteLength);
         await other.#send([chunk]);
       }
       await other.close();
