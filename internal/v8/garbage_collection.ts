@@ -37,10 +37,7 @@ const GROWTH = 4;
 /** Milliseconds within which an incremental GC is expected to finish. */
 const INCREMENTAL_TIMEOUT_MS = 2000;
 
-/** V8's `gc` function. */
-type Collect = (options?: { readonly type: "minor" }) => void;
-
-let collect: Collect | undefined;
+let collect: (() => void) | undefined;
 /** The last GC: its end time, its duration in milliseconds, and its cool-down factor. */
 let last = { ended: -Infinity, took: 0, times: 0 };
 /** The incremental GC in progress: its start time, the size of its trigger buffer, and its deadline. */
@@ -106,22 +103,13 @@ export function collectGarbage(urgency = 1): void {
 /** Runs a synchronous GC, however long it takes. */
 export function collectGarbageSync(): void {
   const startedAt = systemClock.now();
-  collector()();
-  startCoolDown(startedAt, SYNC_COOL_DOWN);
-}
-
-/** Collects only the young generation, whose cost does not depend on the size of the old one. */
-export function collectYoungGarbage(): void {
-  collector()({ type: "minor" });
-}
-
-function collector(): Collect {
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // applies only to contexts created afterwards
     // If a later Deno does not expose `gc`, memory is still freed, but only by V8's own collections.
-    collect = runInNewContext("globalThis.gc ?? (() => {})") as Collect;
+    collect = runInNewContext("globalThis.gc ?? (() => {})") as () => void;
   }
-  return collect;
+  collect();
+  startCoolDown(startedAt, SYNC_COOL_DOWN);
 }
 
 function startCoolDown(startedAt: number, times: number): void {
