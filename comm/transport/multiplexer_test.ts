@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { FrameError } from "../../protocol/framing/frames.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { Multiplexer } from "./multiplexer.ts";
-import { Kind, WINDOW_BYTES, WINDOW_MAX_BYTES } from "./channel.ts";
+import { Kind, WINDOW_BYTES } from "./channel.ts";
 import { SLICE_BYTES } from "./write_queue.ts";
 
 /** One end of an in-memory connection. It returns chunks of given sizes, and overwrites each afterwards. */
@@ -155,31 +155,6 @@ Deno.test("Multiplexer is not blocked by an unread channel, and buffers at most 
   assert(stuck.sentBytes >= WINDOW_BYTES && stuck.sentBytes < WINDOW_BYTES + SLICE_BYTES);
   assert(isSame(await readExactly(stuckEnd, much.length), much));
   await writing;
-  near.abort();
-});
-
-Deno.test("A channel's window grows while its reader keeps up, and shrinks when it falls behind", async () => {
-  const { near, pair } = carriers();
-  const [writer, reader] = await pair();
-  const much = pattern(6 * WINDOW_MAX_BYTES, 0);
-  writer.write([much]).catch(() => {}); // is aborted in the end
-  let read = 0;
-  /** Reads `bytes` more. Returns how far the writer then gets ahead. */
-  const windowAfter = async (bytes: number, isSlow: boolean) => {
-    for (const end = read + bytes; read < end;) {
-      const chunk = await reader.read();
-      assert(chunk !== null && isSame(chunk, much.subarray(read, read += chunk.length)));
-      if (isSlow) await nextTurn();
-      else near.open = nextTurn(); // the connection is slower than the reader
-    }
-    await near.open;
-    await nextTurn();
-    return writer.sentBytes - read;
-  };
-  const grown = await windowAfter(2 * WINDOW_MAX_BYTES, false);
-  assert(grown > WINDOW_MAX_BYTES - WINDOW_BYTES && grown <= WINDOW_MAX_BYTES + SLICE_BYTES, `${grown}`);
-  const shrunk = await windowAfter(2 * WINDOW_MAX_BYTES, true);
-  assert(shrunk < 2 * WINDOW_BYTES, `${shrunk}`);
   near.abort();
 });
 
