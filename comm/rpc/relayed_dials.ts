@@ -6,9 +6,9 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { onAbort } from "../../internal/async/abort.ts";
-import { RELAY_OPERATIONS } from "../../protocol/messages/requests/relay.ts";
+import { refusalIn, RELAY_OPERATIONS } from "../../protocol/messages/requests/relay.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
-import { type Address, isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Comm } from "../core/comm.ts";
 import { CONNECT_TIMEOUT, type ConnectOptions } from "../core/connect.ts";
 import { CommAuthError } from "../core/errors.ts";
@@ -31,7 +31,8 @@ export function dialRelayed(address: Address, reach: Attempt<Comm>, options: Con
     try {
       signal.throwIfAborted();
       const answer = await comm.read();
-      if (isRecord(answer) && isString(answer["error"])) throw refused(address, answer["error"]);
+      const refusal = refusalIn(answer);
+      if (refusal !== undefined) throw refused(address, refusal);
       if (comm.redirect === undefined) throw new TypeError("An in-process comm can't be relayed");
       return comm.redirect({ address, info: parseHandshake(answer), isCaller: false });
     } catch (error) {

@@ -61,6 +61,11 @@ export function parseRelayedCaller(message: unknown): RelayedCaller {
   return { address: checkAddress(message, "address"), handshake, chain };
 }
 
+/** Returns why a relayed worker refuses its caller; undefined if its first message is not a refusal. */
+export function refusalIn(message: unknown): string | undefined {
+  return isRelayReply(message) ? message.error : undefined;
+}
+
 function isRelayReply(value: unknown): value is RelayReply {
   return isRecord(value) && isString(value["error"] ?? "") && isString(value["unavailable"] ?? "");
 }
