@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { Scheduler, type Security, Worker } from "../../mod.ts";
 import { Folder } from "../support/files/files.ts";
+import { startDecoy } from "../support/network/relayed.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
 import { rolePermissions, runToEnd } from "../support/processes.ts";
 import { type Installed, installedRuntimes, withProgram } from "../support/runtimes/installed.ts";
@@ -316,8 +317,8 @@ Deno.test("Every published module is reachable from the exports, so that it is c
   assertEquals(sources.filter(importsText), []);
 });
 
-for (const runtime of runtimes) {
-  Deno.test(`On ${runtime.name}, a client fetches results directly from a worker that joined by token`, async () => {
+for (const [runtime, way] of runtimes.flatMap((one) => [[one, "directly"], [one, "by relay"]] as const)) {
+  Deno.test(`On ${runtime.name}, a client fetches results ${way} from a worker that joined by token`, async () => {
     using folder = new Folder();
     const pki = await JoinPki.make();
     // Without `gather`, the client can't fall back to the scheduler.
@@ -328,9 +329,11 @@ for (const runtime of runtimes) {
       security: pki.security,
       config,
     });
+    await using decoy = await startDecoy(pki.security);
     await using _worker = await Worker.start(scheduler.address, {
       nthreads: 1,
       security: (await pki.joined()).security,
+      ...way === "by relay" && decoy.options,
     });
     const { tlsCaFile, tlsClientCert, tlsClientKey } = pki.security;
     const file = folder.file("security.json", JSON.stringify({ tlsCaFile, tlsClientCert, tlsClientKey }));
