@@ -20,6 +20,7 @@ import type { JoinedCredentials } from "./join/joined_credentials.ts";
 import type { Membership } from "./join/membership.ts";
 import { startMembership } from "./join/start_membership.ts";
 import type { ClusterTrust } from "../protocol/messages/requests/joining.ts";
+import { isRelayed } from "../protocol/messages/types/address.ts";
 import type { WorkerHttp } from "./worker_http.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
@@ -288,7 +289,7 @@ export class ReconnectingWorker {
         signal: this.#closeRequest.signal,
       },
       this.#credentials,
-      this.#parts,
+      { ...this.#parts, wasRelayed: isRelayed(this.#shell.address) },
     );
   }
 }

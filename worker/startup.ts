@@ -56,7 +56,7 @@ export async function startWorkerShell(
     return await start(address, options, credentials, parts);
   } catch (offer) {
     if (!(offer instanceof RelayOffered)) throw offer;
-    logger.warning(
+    logger[parts.wasRelayed === true ? "debug" : "warning"](
       `The scheduler can't reach this worker at "${offer.address}", so its data goes through the ` +
         "scheduler, which is slower. For direct transfers, open a port (--worker-port), or give an address " +
         `that leads here (--host, --contact-address). The scheduler says: ${offer.message}`,

@@ -84,6 +84,8 @@ export interface WorkerParts {
   readonly nanny?: Address;
   /** Address at which the nanny is reached if this worker is relayed. Default: `nanny`. */
   readonly relayedNanny?: Address | undefined;
+  /** Whether an earlier registration was relayed, and so has logged the warning. Default: false. */
+  readonly wasRelayed?: boolean | undefined;
   /** Asks the nanny to replace this process. Default: the worker restarts by registering again. */
   readonly replaceProcess?: () => void;
   /** Called at each registration, before the scheduler counts the worker as running. */

@@ -173,6 +173,18 @@ Deno.test("A relayed worker keeps its address and its values across a restart of
   assertEquals(await on("b").submit(total, value).result(), 3);
 });
 
+Deno.test("Without a journal, a relayed worker joins the next scheduler, and warns only once", async () => {
+  using log = new LogWatch();
+  await using stack = new AsyncDisposableStack();
+  const [first, { scheduler, client }] = [await start(stack), await start(stack)];
+  const proxy = stack.use(new TcpProxy(first.scheduler.address));
+  await first.relayed("a", proxy.address);
+  proxy.redirect(scheduler.address);
+  proxy.cut();
+  assertEquals(total(await client.submit(large, 3).result()), 3);
+  assertEquals(log.lines.filter((line) => /WARNING.*goes through the scheduler/.test(line)).length, 1);
+});
+
 Deno.test('A scheduler with "relay" among its blocked handlers refuses a worker that it can\'t dial', async () => {
   using _log = new LogWatch();
   await using stack = new AsyncDisposableStack();

@@ -54,6 +54,8 @@ export interface WorkerStartMessage {
   readonly nanny: Address;
   /** Address of the nanny if the worker is relayed. */
   readonly relayedNanny?: Address | undefined;
+  /** Whether an earlier worker of this nanny was relayed. */
+  readonly wasRelayed?: boolean | undefined;
   /** Whether the worker is restarted when its lifetime expires. */
   readonly restartsAfterLifetime: boolean;
   /** Whether the worker replaces an earlier one, in which case the scheduler should already be up. */

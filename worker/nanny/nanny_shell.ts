@@ -455,6 +455,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       trust: this.#trust,
       nanny: this.address,
       relayedNanny: this.#relayed.address,
+      wasRelayed: this.#tunnel !== undefined,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
       isReplacement,
       followsSignalled,

@@ -68,6 +68,7 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
     }, {
       nanny,
       relayedNanny: task.relayedNanny,
+      wasRelayed: task.wasRelayed,
       replaceProcess: () => send({ op: "restart" }),
       onRegistered: (address) => send({ op: "registered", address }),
       onTrust: (trust) => send({ op: "trust", trust: trustToJson(trust) }),
