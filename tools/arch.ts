@@ -96,11 +96,12 @@ const rules: Rules = {
       "scheduler/http",
       "scheduler/scheduler_server.ts",
     ],
-    // Only the memory governor and the client's one rule force garbage collection.
+    // Only the memory governor, the client's one rule and the relay force garbage collection.
     "internal/v8/garbage_collection.ts": [
       "worker/memory/memory_governor.ts",
       "worker/executor/guest/memory/thread_governor.ts",
       "client/futures/garbage_collector.ts",
+      "scheduler/relay/relay.ts",
     ],
   },
 };

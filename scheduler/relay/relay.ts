@@ -12,7 +12,7 @@ import { isProven } from "../../comm/relay/relayed_address.ts";
 import { beatMs } from "../../comm/rpc/liveness.ts";
 import { dialRelayed } from "../../comm/rpc/relayed_dials.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
-import { hastenMinorCollection } from "../../internal/v8/young_garbage.ts";
+import { collectGarbage } from "../../internal/v8/garbage_collection.ts";
 import {
   type OpenTunnel,
   RELAY_OPERATIONS,
@@ -26,6 +26,12 @@ import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** Maximum milliseconds between heartbeats on a tunnel. They also keep a NAT from forgetting it. */
 const HEARTBEAT_MAX_MS = 20_000;
+
+/**
+ * Forwarded bytes between two garbage collections. Deno leaves a copy of all that an accepted TLS socket
+ * reads, and without them a large transfer adds over 100 MiB. Much more frequent ones halve the rate.
+ */
+const COLLECT_BYTES = 40 * 2 ** 20;
 
 const NO_TUNNEL = "its tunnel to the scheduler is closed at the moment";
 
@@ -56,6 +62,7 @@ export class Relay {
   readonly #host: RelayHost;
   readonly #isOn: boolean;
   readonly #tunnels = new StringMap<Address, OpenedTunnel>();
+  #uncollectedBytes = 0;
 
   constructor(host: RelayHost) {
     const { network } = host.platform;
@@ -136,12 +143,18 @@ export class Relay {
       // A broken tunnel is not a refusal: `splice` notices it, and the caller dials again.
       channel.write(caller satisfies RelayedCaller).catch(() => {});
       await comm.write({} satisfies RelayReply);
-      // Deno leaves a garbage copy of all that an accepted TLS socket reads.
-      await comm.splice(channel, hastenMinorCollection);
+      await comm.splice(channel, this.#onForwarded);
     } finally {
       channel.abort();
     }
   }
+
+  readonly #onForwarded = (bytes: number): void => { // hot: per batch
+    this.#uncollectedBytes += bytes;
+    if (this.#uncollectedBytes < COLLECT_BYTES) return;
+    this.#uncollectedBytes = 0;
+    collectGarbage(Infinity);
+  };
 
   /** Returns a caller's certificates. A worker that uses TLS refuses a caller without any. */
   #chainOf({ tls }: Comm): readonly Uint8Array[] {

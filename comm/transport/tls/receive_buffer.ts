@@ -62,7 +62,9 @@ export class ReceiveBuffer {
   }
 
   /** Adds a chunk from the socket. Chunks that were in flight when the socket was paused are accepted too. */
-  push(chunk: Uint8Array): void {
+  push({ buffer, byteOffset, length }: Uint8Array): void {
+    // Not a `Buffer`, whose `slice` would return a view of memory that is about to be freed.
+    const chunk = new Uint8Array(buffer, byteOffset, length);
     if (this.#discarding) return this.#reuse(chunk);
     const waiting = this.#waiting;
     if (waiting !== undefined) {
