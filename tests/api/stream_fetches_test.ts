@@ -11,7 +11,8 @@ async function stream(count: number, nbytes: number, ordered: boolean) {
   const { client } = cluster;
   const make = ({ i, length }: { i: number; length: number }) => new Uint32Array(length).fill(i);
   const elements = Array.from({ length: count }, (_, i) => ({ i, length: nbytes / 4 }));
-  const ready = client.map(make, elements);
+  const pure = client.with({ pure: true }); // so that the stream shares the finished tasks
+  const ready = pure.map(make, elements);
   await wait(ready);
   const { pool } = sessionOf(client);
   const call = pool.call.bind(pool);
@@ -24,7 +25,7 @@ async function stream(count: number, nbytes: number, ordered: boolean) {
     }
     return call(address, operation, request, ...rest);
   };
-  for await (const value of client.mapStream(make, elements, { ordered })) assertEquals(value[0], read++);
+  for await (const value of pure.mapStream(make, elements, { ordered })) assertEquals(value[0], read++);
   assertEquals([read, asked], [ready.length, ready.length]);
   return { requests, ahead };
 }
