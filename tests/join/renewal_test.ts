@@ -17,12 +17,12 @@ const DAY_MS = 86_400_000;
 
 /** A platform whose wall clock can be set ahead, as after a suspension, and whose sleeps are short. */
 function suspendable() {
-  const state = { aheadMs: 0, sleeps: 0 };
+  const state = { aheadMs: 0, sleeps: [] as number[] };
   const clock = {
     ...systemClock,
     time: () => systemClock.time() + state.aheadMs / 1000,
     sleep(milliseconds: number, signal?: AbortSignal) {
-      state.sleeps++;
+      state.sleeps.push(milliseconds);
       return systemClock.sleep(Math.min(milliseconds, 20), signal);
     },
   };
@@ -46,7 +46,8 @@ Deno.test("Membership renews at two thirds of the lifetime, retries during an ou
   }, platform);
   const { credentials } = membership;
   const first = credentials.identity;
-  const sleeps = (count: number, from = state.sleeps) => pollUntil(() => state.sleeps >= from + count);
+  const sleeps = (count: number, from = state.sleeps.length) =>
+    pollUntil(() => state.sleeps.length >= from + count);
 
   state.aheadMs = 4.6 * DAY_MS;
   await sleeps(3);
@@ -66,6 +67,16 @@ Deno.test("Membership renews at two thirds of the lifetime, retries during an ou
     JSON.parse(await Deno.readTextFile(`${identityDirectory}/worker-0.json`)),
     credentials.identity,
   );
+});
+
+Deno.test("Membership pauses between renewals if its clock makes each new certificate due at once", async () => {
+  await using cluster = await TokenCluster.start();
+  const { state, platform } = suspendable();
+  state.aheadMs = 5 * DAY_MS;
+  const join = await cluster.token({ ttlMs: 6 * DAY_MS });
+  await using _membership = await Membership.start(undefined, { join }, platform);
+  await pollUntil(() => state.sleeps.length >= 2);
+  assertEquals(state.sleeps.slice(0, 2), [60_000, 60_000]);
 });
 
 Deno.test("Worker ends with an explanation if its certificate expires while its machine is suspended", async () => {

@@ -1,6 +1,7 @@
 /** `dask worker --join`, as a process. */
 
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { Certificates } from "../support/clusters/certificates.ts";
 import { TokenCluster, workerIdIn } from "../support/clusters/token_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
@@ -71,6 +72,28 @@ Deno.test("worker --identity-directory keeps its id after a kill, and exits with
   assertEquals((await second.ended).code, 3, second.stderr);
   assertStringIncludes(second.stderr, "The scheduler has revoked this worker");
   assert(!second.stderr.includes("Restarting worker"), second.stderr);
+});
+
+Deno.test("worker --join runs a detached job, and subtasks in task processes, if its token allows submitting", async () => {
+  await using cluster = await TokenCluster.start({ rules: true });
+  const { address, folder, pki } = cluster;
+  await using certificates = await Certificates.make(pki.security);
+  const file = folder.file("token", await cluster.token({ allowSubmit: true }));
+  const args = ["--join", file, "--nthreads", "1", "--executor", "processes"];
+  await using worker = startRole("worker.ts", args, ["--allow-run"]);
+  await worker.line(/Registered to:/);
+  const program = folder.file(
+    "program.ts",
+    `import { Client, workerClient } from "${import.meta.resolve("../../mod.ts")}";
+    await using client = await Client.connect();
+    console.log(await client.submit(async () => (await workerClient()).submit(() => 42).result()).result());`,
+  );
+  const submit = ["job", "submit", program, address, "--wait", ...certificates.flags("client")];
+  const { code, stdout, stderr } = await runToEnd({
+    command: roleCommand("dask.ts", submit, ["--allow-run", "--allow-env"]),
+  });
+  assertEquals(code, 0, stderr);
+  assertMatch(stdout, /^42$/m);
 });
 
 Deno.test("worker --join refuses a wrong command line before it connects, without quoting the token", async () => {

@@ -104,7 +104,8 @@ export class Membership implements AsyncDisposable {
       const leftMs = this.#msUntil(this.#certificate.validTo.getTime());
       if (leftMs <= 0) throw this.#expiryError(failure);
       if (dueMs <= 0) failure = await this.#tryRenewing(Math.min(ATTEMPT_MS, leftMs), failure);
-      const pauseMs = failure === undefined ? Math.min(dueMs, WAKE_MS) : Math.min(leftMs / 10, PAUSE_MAX_MS);
+      // Pause after a success too: if this machine's clock is far ahead, the new certificate is due at once.
+      const pauseMs = dueMs > 0 ? Math.min(dueMs, WAKE_MS) : Math.min(leftMs / 10, PAUSE_MAX_MS);
       await clock.sleep(Math.max(pauseMs, PAUSE_MIN_MS), signal);
     }
   }
