@@ -195,5 +195,6 @@ export type { TlsRole } from "./security/roles.ts";
 export type { TemporaryOptions } from "./security/material/temporary_certificates.ts";
 export { type CurrentTask, currentTask, Reschedule } from "./task.ts";
 export type { ExecutorChoice } from "./worker/driver/executor_selection.ts";
+export type { JoinOptions } from "./worker/driver/join_options.ts";
 export type { HttpOptions } from "./comm/http/options.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";

@@ -16,6 +16,7 @@ import type {} from "./dask.ts"; // for `deno cache`, which then fetches all tha
 export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";
 export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
+export type { JoinOptions } from "./worker/driver/join_options.ts";
 export type { HttpOptions } from "./comm/http/options.ts";
 export type { ExecutorChoice } from "./worker/driver/executor_selection.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";

@@ -34,7 +34,8 @@ import { PRELOAD_FLAGS, preloadFromFlags } from "./flags/preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./program/run_as_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./flags/scheduler_address.ts";
 import { securityFromFlags, securityOfFlags, TLS_FLAGS } from "./flags/security_flags.ts";
-import { codeOf } from "../internal/errors.ts";
+import { codeOf, messageOf } from "../internal/errors.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 
 /**
@@ -469,14 +470,27 @@ function checked(flag: string, text: string, { accepts, wanted }: Validator): st
 /** A worker, or a nanny with its worker. */
 type Member = Pick<Worker | Nanny, "finished" | "close" | "reloadSecurity">;
 
-/** Waits until all workers have started. If one fails to start, closes the others and throws its error. */
+/**
+ * Waits until all workers have started. If one fails to start, closes the others and throws its error. A
+ * revoked identity concerns only one worker, so it is only logged if another worker has started.
+ */
 async function startAll<T extends Member>(starting: readonly Promise<T>[]): Promise<T[]> {
   const started = await Promise.allSettled(starting);
   const members = started.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
-  const failed = started.find((result) => result.status === "rejected");
-  if (failed === undefined) return members;
+  const failures = started.filter((result) => result.status === "rejected");
+  const failed = failures.find(({ reason }) => members.length === 0 || !isRevocation(reason));
+  if (failed === undefined) {
+    for (const { reason } of failures) {
+      getLogger("distributed.worker").error(`Starting one worker fewer: ${messageOf(reason)}`);
+    }
+    return members;
+  }
   await Promise.all(members.map((member) => member.close()));
   throw failed.reason;
+}
+
+function isRevocation(error: unknown): boolean {
+  return codeOf(error) === "CERTIFICATE_REVOKED";
 }
 
 /** Combines several workers into one `RunningRole`, so that they close together. */
@@ -498,7 +512,7 @@ function together<T extends Member>(
  */
 async function untilAllEnded(members: readonly Member[]): Promise<void> {
   const unlessRevoked = (error: unknown) => {
-    if (codeOf(error) !== "CERTIFICATE_REVOKED") throw error;
+    if (!isRevocation(error)) throw error;
   };
   try {
     await Promise.all(members.map((member) => member.finished.catch(unlessRevoked)));

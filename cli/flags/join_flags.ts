@@ -1,6 +1,6 @@
 /** The flags of a worker that joins by token. */
 
-import type { JoinOptions } from "../../worker/join/options.ts";
+import type { JoinOptions } from "../../worker/driver/join_options.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 
 /** Definitions of `--join` and `--identity-directory`. */
@@ -36,8 +36,8 @@ export async function refuseTokenArguments(args: readonly string[]): Promise<voi
   const { looksLikeToken } = await import("../../security/join/token.ts");
   if (!long.some((arg) => looksLikeToken(arg.replace(/^--[\w-]+=/, "")))) return;
   throw new UsageError(
-    "a token can't be given on the command line, where other users of this machine can read it. Save it in a " +
-      'file and use --join FILE, or use "--join -" and send it to standard input',
+    "a token can't be given on the command line, where other users of this machine can read it. Save it " +
+      'in a file and use --join FILE, or use "--join -" and send it to standard input',
   );
 }
 

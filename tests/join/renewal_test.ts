@@ -97,7 +97,7 @@ Deno.test("Nanny passes renewed certificates to its worker, and to the worker's 
   const { state, platform } = suspendable();
   const options = { join: await cluster.token({ allowSubmit: true }), nthreads: 1, name: "n" };
   await using nanny = await NannyShell.start(undefined, options, undefined, platform);
-  const presented = () => certificateAt(nanny.workerAddress!, cluster.pki.security);
+  const presented = () => certificateAt(nanny.workerAddress as Address, cluster.pki.security);
   const first = await presented();
   const running = client.submit(async () => {
     await using inner = await workerClient();

@@ -43,13 +43,13 @@ for (const [mode, permissions] of Object.entries(MODES)) {
     await process.line(/has revoked this worker/);
     await cluster.worker({ security: cluster.pki.security });
     // Scattered values can't be computed again.
-    const values = [
+    const [a, b] = [
       await client.scatter("a", { workers: ["w-0"] }),
       await client.scatter("b", { workers: ["w-1"] }),
     ];
     process.kill("SIGTERM");
     assertEquals((await process.ended).code, 3, process.stderr);
-    assertEquals(await client.submit((a: string, b: string) => a + b, values[0]!, values[1]!).result(), "ab");
+    assertEquals(await client.submit((a: string, b: string) => a + b, a, b).result(), "ab");
     assert(!/dasktoken|PRIVATE KEY|without having moved/.test(process.stderr), process.stderr);
   });
 }
@@ -72,6 +72,26 @@ Deno.test("worker --identity-directory keeps its id after a kill, and exits with
   assertEquals((await second.ended).code, 3, second.stderr);
   assertStringIncludes(second.stderr, "The scheduler has revoked this worker");
   assert(!second.stderr.includes("Restarting worker"), second.stderr);
+});
+
+Deno.test("worker --identity-directory starts the workers that are not revoked", async () => {
+  await using cluster = await TokenCluster.start({ journal: true });
+  const [join, identityDirectory] = [await cluster.token(), `${cluster.folder.path}/identity`];
+  await cluster.worker({ name: "revoked", join, identityDirectory });
+  const kept = await cluster.worker({ join, identityDirectory });
+  const id = workerIdIn(kept.security()?.certificate.subject);
+  await cluster.revoke("revoked");
+  await kept.close();
+  for (
+    const [count, last] of [["1", /Registered to:/], ["2", /Starting one worker fewer.*revoked/]] as const
+  ) {
+    const args = ["--identity-directory", identityDirectory, "--nworkers", count, "--nthreads", "1"];
+    await using process = startRole("worker.ts", args, [`--allow-write=${identityDirectory}`]);
+    await process.line(last);
+    assertStringIncludes(process.stderr, `Joined as ${id}`);
+    process.kill("SIGTERM");
+    assertEquals((await process.ended).code, 0, process.stderr);
+  }
 });
 
 Deno.test("worker --join runs a detached job, and subtasks in task processes, if its token allows submitting", async () => {

@@ -13,6 +13,7 @@ import {
 import { SecurityError } from "../../security/mod.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { Membership } from "../../worker/join/membership.ts";
 import { accepts, TokenCluster, workerIdIn } from "../support/clusters/token_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -102,7 +103,7 @@ Deno.test("Workers and nannies apply revocations: joined ones all, ordinary ones
   const addressesOf = (
     nanny: Nanny,
     worker?: Worker,
-  ) => [nanny.address, nanny.workerAddress!, worker!.address];
+  ) => [nanny.address, nanny.workerAddress, worker?.address] as Address[];
   const [joined, ordinary] = [addressesOf(joinedNanny, workers[0]), addressesOf(ordinaryNanny, workers[1])];
   const served = (addresses: typeof joined, security: Security, role: "client" | "worker") =>
     Promise.all(addresses.map((address) => accepts(address, security, role)));
@@ -131,7 +132,11 @@ Deno.test("Worker ends when it is revoked, and its stored identity then needs a 
   await assertEnds(worker, "CERTIFICATE_REVOKED");
   assertEquals(await cluster.client.with({ workers: [sibling.name] }).submit(() => 1).result(), 1);
 
-  await assertRefused({ join, identityDirectory }, /most likely revoked.*refuses the token.*dask token/);
+  const error = await assertRejects(() => cluster.worker({ join, identityDirectory }), DistributedError);
+  assertMatch(
+    `${error.code} ${error.message}`,
+    /^CERTIFICATE_REVOKED .*revoked.*refuses the token.*dask token/,
+  );
   const again = await cluster.worker({ join: await cluster.token(), identityDirectory });
   assertNotEquals(idOf(again), idOf(worker));
 });
@@ -151,7 +156,10 @@ Deno.test("Worker stores its identity privately, shares it with no other worker,
   assertEquals(new Set(ids).size, 2);
   const file = `${identityDirectory}/worker-0.json`;
   if (Deno.build.os !== "windows") {
-    assertEquals([identityDirectory, file].map((path) => Deno.statSync(path).mode! & 0o777), [0o700, 0o600]);
+    assertEquals([identityDirectory, file].map((path) => (Deno.statSync(path).mode ?? 0) & 0o777), [
+      0o700,
+      0o600,
+    ]);
   }
   assertEquals(await idsOf({ join: await cluster.token({ ttlMs: -1000 }) }, { join: `${file}.absent` }), ids);
 
@@ -186,6 +194,7 @@ Deno.test("Worker.start says why it can't join, without quoting the token", asyn
     [{ join, schedulerFile: "scheduler.json" }, /leave out the scheduler file/],
     [{ join, security: pki.security }, /"tlsCaFile" can't be used/],
     [{ join, security: { requireEncryption: false } }, /"requireEncryption" can't be used/],
+    [{ join, config: { "distributed.comm.tls.crl-file": "ca.crl" } }, /crl-file" can't be used/],
     [{ join, identityDirectory: folder.file("file", "") }, /Cannot keep the worker's identity/],
     [{ identityDirectory: `${folder.path}/new` }, /no identity.*--join/],
   ];
@@ -207,6 +216,19 @@ Deno.test("Worker ignores a configured client certificate, which would give its 
   };
   await cluster.worker({ join: await cluster.token(), config });
   await assertRejects(() => cluster.client.submit(submitTask).result(), Error, "--allow-submit");
+});
+
+Deno.test("Worker applies its configured revocations, and its configured rules if the scheduler has none", async () => {
+  await using cluster = await TokenCluster.start();
+  const { pki } = cluster;
+  const [revoked, stranger] = [await clientOf(pki, "client"), await clientOf(pki, "strangers")];
+  const config = {
+    "distributed.comm.tls.revoked": [fingerprint256(parseCertificate(revoked.tlsClientCert ?? "").raw)],
+    "distributed.comm.tls.authorization": pki.rules,
+  };
+  const { address } = await cluster.worker({ join: await cluster.token(), config });
+  const served = [pki.security, revoked, stranger].map((security) => accepts(address, security, "client"));
+  assertEquals(await Promise.all(served), [true, false, false]);
 });
 
 Deno.test("Worker and Nanny wait for a scheduler, and come back after its restart without the token", async () => {

@@ -32,7 +32,7 @@ import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import type { Security } from "../../security/security.ts";
 import type { ExecutorOptions } from "../executor/executor.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from "./executor_selection.ts";
-import { JOIN_OPTIONS, type JoinOptions } from "../join/options.ts";
+import { JOIN_OPTIONS, type JoinOptions } from "./join_options.ts";
 import type { MemorySettings } from "../memory/worker_memory.ts";
 import type { WorkerStateOptions } from "../state/worker_state.ts";
 

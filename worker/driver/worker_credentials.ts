@@ -12,7 +12,15 @@ import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
 import { TaskCredentials } from "../actors/task_credentials.ts";
-import type { JoinedCredentials } from "../join/joined_credentials.ts";
+
+/** Credentials that come from the scheduler; implemented and documented by `JoinedCredentials`. */
+interface IssuedCredentials {
+  readonly commOptions: CommOptions;
+  readonly revocation: Error | undefined;
+  taskOptions(): CommOptions;
+  receive(trust: ClusterTrust): void;
+  reload(security: Security | undefined): void;
+}
 
 /**
  * The credentials for a worker's own connections, and for connections that its tasks open. They come from
@@ -25,9 +33,9 @@ export class WorkerCredentials implements AsyncDisposable {
   readonly own: Credentials;
   /** Options for connections that tasks open. */
   readonly ofTasks: Pick<TaskCredentials, "options">;
-  readonly #source: TaskCredentials | JoinedCredentials;
+  readonly #source: TaskCredentials | IssuedCredentials;
 
-  private constructor(commOptions: CommOptions, source: TaskCredentials | JoinedCredentials) {
+  private constructor(commOptions: CommOptions, source: TaskCredentials | IssuedCredentials) {
     this.commOptions = commOptions;
     this.own = new Credentials(commOptions.context);
     this.#source = source;
@@ -43,7 +51,7 @@ export class WorkerCredentials implements AsyncDisposable {
    */
   static async load(
     options: Pick<WorkerOptions, "config" | "security" | "schedulerSni">,
-    joined?: JoinedCredentials,
+    joined?: IssuedCredentials,
   ): Promise<WorkerCredentials> {
     if (joined !== undefined) return new WorkerCredentials(joined.commOptions, joined);
     const { security, schedulerSni } = options;

@@ -1,4 +1,4 @@
-/** Obtains a joined worker's certificates at start-up: by renewing its stored identity, or else by its token. */
+/** Obtains a joined worker's certificates at start-up: by renewing its stored identity, or by its token. */
 
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
@@ -14,6 +14,7 @@ import {
 } from "../../protocol/messages/requests/joining.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Operation } from "../../protocol/messages/types/operation_table.ts";
+import { DistributedError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { makeRequest } from "../../security/join/certificate_request.ts";
 import { type JoinToken, tokenContext } from "../../security/join/token.ts";
@@ -29,7 +30,7 @@ import {
   localSecurity,
 } from "./joined_credentials.ts";
 import { readToken } from "./read_token.ts";
-import type { JoinOptions } from "./options.ts";
+import type { JoinOptions } from "../driver/join_options.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -64,25 +65,33 @@ export class Enrolment {
    * Returns fresh certificates. A stored identity is renewed at once, which also fetches the current rules.
    *
    * @throws {SecurityError} If neither the stored identity nor the token is usable, or options conflict.
+   * @throws {DistributedError} With code `CERTIFICATE_REVOKED` instead, if the scheduler refuses the stored
+   * identity.
    * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
    */
   async run(file: IdentityFile | undefined): Promise<Enrolled> {
     const { join, identityDirectory } = this.#options;
     const token = join === undefined ? undefined : await readToken(join).catch(onlyRefusal);
     const problems: string[] = [];
+    let isRevoked = false;
+    const failure = (text: string, cause?: Error) =>
+      isRevoked
+        ? new DistributedError("CERTIFICATE_REVOKED", text, { cause })
+        : new SecurityError(text, { cause });
     if (file !== undefined) {
       const resumed = await this.#resume(file, token instanceof Error ? undefined : token).catch(onlyRefusal);
       if (resumed instanceof Error) {
+        isRevoked = isRefusedByPeer(resumed.cause);
         problems.push(`The identity in "${file.path}" can't be used: ${resumed.message}`);
       } else if (resumed !== undefined) return resumed;
     }
     if (token === undefined) {
       const [problem = `There is no identity for this worker in "${identityDirectory}"`] = problems;
-      throw new SecurityError(`${problem}. ${NEW_TOKEN}`);
+      throw failure(`${problem}. ${NEW_TOKEN}`);
     }
     const joined = token instanceof Error ? token : await this.#join(token).catch(onlyRefusal);
     if (joined instanceof Error) {
-      throw new SecurityError([...problems, joined.message].join(". "), { cause: joined });
+      throw failure([...problems, joined.message].join(". "), joined);
     }
     for (const problem of problems) logger.warning(`${problem}. The worker has joined again by its token`);
     return joined;
@@ -101,7 +110,7 @@ export class Enrolment {
     try {
       return await this.#request(JOIN_OPERATIONS.renew_certificate, id, contact, commOptions);
     } catch (error) {
-      throw explained(error, `the scheduler refuses ${id}, which is most likely revoked`);
+      throw explained(error, `the scheduler refuses ${id}, which is most likely revoked`, "stored identity");
     }
   }
 
@@ -114,7 +123,7 @@ export class Enrolment {
       const why = this.#hasExpired(token)
         ? `it expired at ${token.expires.toISOString()}`
         : "most likely it was withdrawn, one of its workers was revoked, or its issuer was replaced";
-      throw explained(error, `The scheduler refuses the token ${token.id}: ${why}. ${NEW_TOKEN}`);
+      throw explained(error, `The scheduler refuses the token ${token.id}: ${why}. ${NEW_TOKEN}`, "token");
     }
   }
 
@@ -165,9 +174,9 @@ function onlyRefusal(error: unknown): Error {
 }
 
 /** Explains a refused dial. `text` is for a refusal by the scheduler, which gives no reason. */
-function explained(error: unknown, text: string): unknown {
+function explained(error: unknown, text: string, source: "token" | "stored identity"): unknown {
   if (isRefusedByPeer(error)) return new SecurityError(text, { cause: error });
   if (!(error instanceof CommAuthError)) return error;
-  const why = error.message.replace('"tlsCaFile"', "the token"); // a joined worker has no such file
-  return new SecurityError(`${why}. The token may be for another cluster`, { cause: error });
+  const why = error.message.replace('"tlsCaFile"', `the ${source}`); // a joined worker has no such file
+  return new SecurityError(`${why}. The ${source} may be for another cluster`, { cause: error });
 }

@@ -1,4 +1,4 @@
-/** The identity of a joined worker as plain data, which a nanny sends to its worker and a directory stores. */
+/** A joined worker's identity as plain data, which a nanny sends to its worker and a directory stores. */
 
 import type { Joined } from "../../protocol/messages/requests/joining.ts";
 import { isRecord, isString } from "../../protocol/messages/types/field_validators.ts";

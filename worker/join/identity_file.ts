@@ -1,6 +1,6 @@
 /**
- * Stores a joined worker's identity in a directory that several workers may share. Each worker takes the first
- * file `worker-N.json` whose lock is free, so that no two running workers have the same identity.
+ * Stores a joined worker's identity in a directory that several workers may share. Each worker takes the
+ * first file `worker-N.json` whose lock is free, so that no two running workers have the same identity.
  */
 
 import { join } from "node:path";

@@ -17,26 +17,37 @@ import type { WorkerIdentity } from "./identity.ts";
 /** The options that affect a joined worker's connections. */
 export type ConnectionChoices = Pick<WorkerOptions, "config" | "security" | "schedulerSni">;
 
-/** The fields of `Security` that do not say whom to trust, or who the worker is. */
-const LOCAL_FIELDS: readonly string[] = ["tlsCiphers", "tlsMinVersion", "tlsMaxVersion", "extraConnArgs"];
+/** The fields of `Security` that neither add trust nor say who the worker is. */
+const LOCAL_FIELDS: readonly string[] = [
+  "tlsCiphers",
+  "tlsMinVersion",
+  "tlsMaxVersion",
+  "tlsRevoked",
+  "extraConnArgs",
+];
 
 /**
- * Returns the TLS options that a joined worker takes from `security` and the settings. Other settings are
- * ignored: they may belong to another cluster, or name a user's client certificate, which tasks must not get.
+ * Returns the TLS options that a joined worker takes from `security` and the settings. Its own revoked
+ * entries apply in addition to the scheduler's, and configured rules apply if the scheduler has none.
+ * Configured CAs and certificates are ignored: they may belong to another cluster, or give tasks a user's
+ * rights.
  *
- * @throws {ContradictionError} If `security` has any other field.
+ * @throws {ContradictionError} If `security` has any other field, or the settings name a revocation list.
  */
 export function localSecurity({ security, config }: ConnectionChoices): Security {
-  for (const [field, value] of Object.entries(security ?? {})) {
-    const isImplied = value === undefined || (field === "requireEncryption" && value === true);
-    if (isImplied || LOCAL_FIELDS.includes(field)) continue;
-    throw new ContradictionError(
-      `"${field}" can't be used by a worker that joins by token, which always uses TLS and gets its ` +
+  const refusal = (name: string) =>
+    new ContradictionError(
+      `"${name}" can't be used by a worker that joins by token, which always uses TLS and gets its ` +
         "certificates, rules and revocations from the scheduler: leave it out",
     );
+  for (const [field, value] of Object.entries(security ?? {})) {
+    const isImplied = value === undefined || (field === "requireEncryption" && value === true);
+    if (!isImplied && !LOCAL_FIELDS.includes(field)) throw refusal(field);
   }
-  const all = Object.entries(withConfigured(security, configOf(config)));
-  return Object.fromEntries(all.filter(([field]) => LOCAL_FIELDS.includes(field)));
+  const all = withConfigured(security, configOf(config));
+  if (all.tlsCrlFile !== undefined) throw refusal("distributed.comm.tls.crl-file");
+  const kept = [...LOCAL_FIELDS, "authorization"];
+  return Object.fromEntries(Object.entries(all).filter(([field]) => kept.includes(field)));
 }
 
 /** Returns the options for connections of `role` with `context`. */
@@ -133,7 +144,7 @@ export class JoinedCredentials {
     throw new SecurityError("The security of a joined worker can't be replaced: it comes from the scheduler");
   }
 
-  /** The error with which the worker must end, with code `CERTIFICATE_REVOKED`; undefined unless it is revoked. */
+  /** The error, with code `CERTIFICATE_REVOKED`, that ends a revoked worker; otherwise undefined. */
   get revocation(): DistributedError | undefined {
     const { trust, chain } = this.commOptions.context;
     const verdict = trust.keep(chain);

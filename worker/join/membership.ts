@@ -1,17 +1,17 @@
 /**
- * Keeps a joined worker's identity: obtains it, stores it, and renews it. It runs in the nanny if there is one,
- * so that the identity outlives the worker's processes, and otherwise in the worker.
+ * Keeps a joined worker's identity: obtains, stores and renews it. It runs in the nanny if there is one, so
+ * that the identity outlives the worker's processes, and otherwise in the worker.
  */
 
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
-import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import { codeOf, DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { type ClusterTrust, JOIN_OPERATIONS } from "../../protocol/messages/requests/joining.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { makeRequest, renewalTime } from "../../security/join/certificate_request.ts";
-import { Enrolment, type EnrolmentOptions } from "./enrolment.ts";
+import { type Enrolled, Enrolment, type EnrolmentOptions } from "./enrolment.ts";
 import { identityFrom } from "./identity.ts";
 import { IdentityFile } from "./identity_file.ts";
 import { JoinedCredentials, localSecurity } from "./joined_credentials.ts";
@@ -22,7 +22,7 @@ const logger = getLogger("distributed.worker");
 const WAKE_MS = 60_000;
 /** Milliseconds that one attempt to renew may take. */
 const ATTEMPT_MS = 60_000;
-/** Minimum and maximum milliseconds between attempts. Within these, it is a tenth of the remaining lifetime. */
+/** Bounds in milliseconds of the pause between attempts, which is a tenth of the remaining lifetime. */
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [500, 60_000];
 
 /** The identity of one joined worker, which is renewed until it is disposed of. */
@@ -62,6 +62,7 @@ export class Membership implements AsyncDisposable {
    *
    * @param address The scheduler's address, if the user gave one. It must be the token's.
    * @throws {SecurityError} If neither is usable, the identity can't be stored, or options conflict.
+   * @throws {DistributedError} With code `CERTIFICATE_REVOKED` instead, if the stored identity is revoked.
    * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
    */
   static async start(
@@ -71,9 +72,9 @@ export class Membership implements AsyncDisposable {
   ): Promise<Membership> {
     localSecurity(options); // reports conflicting options first
     using stack = new DisposableStack();
-    const { identityDirectory: directory } = options;
-    const file = stack.use(directory === undefined ? undefined : await IdentityFile.claim(directory));
-    const { identity, trust } = await new Enrolment(address, options, platform).run(file);
+    const enrolment = new Enrolment(address, options, platform);
+    const { identity, trust, file } = await enrol(enrolment, options.identityDirectory);
+    stack.use(file);
     const credentials = await JoinedCredentials.load(identity, options);
     credentials.receive(trust);
     await file?.write(identity);
@@ -110,7 +111,7 @@ export class Membership implements AsyncDisposable {
     }
   }
 
-  /** Returns why the renewal failed; undefined if it succeeded. A failure is logged if the last try was none. */
+  /** Returns why the renewal failed; undefined if it succeeded. Warns only of the first failure in a row. */
   async #tryRenewing(timeout: number, previous: string | undefined): Promise<string | undefined> {
     try {
       await this.#renew(timeout);
@@ -150,5 +151,32 @@ export class Membership implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
     await this.#renewing;
+  }
+}
+
+/**
+ * Runs `enrolment` with a file in `directory`, which the caller must dispose of. A revoked identity that the
+ * token can't replace is skipped, if the directory has another that no worker uses.
+ */
+async function enrol(
+  enrolment: Enrolment,
+  directory: string | undefined,
+): Promise<Enrolled & { readonly file?: IdentityFile }> {
+  if (directory === undefined) return await enrolment.run(undefined);
+  using skipped = new DisposableStack(); // these stay locked, so that the next claim gets another file
+  for (let revocation: unknown;;) {
+    const file = await IdentityFile.claim(directory);
+    try {
+      if (revocation === undefined || await file.read().catch(() => undefined) !== undefined) {
+        return { ...await enrolment.run(file), file };
+      }
+    } catch (error) {
+      skipped.use(file);
+      if (codeOf(error) !== "CERTIFICATE_REVOKED") throw error;
+      revocation ??= error;
+      continue;
+    }
+    skipped.use(file);
+    throw revocation;
   }
 }

@@ -3,7 +3,7 @@
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { EnrolmentOptions } from "./enrolment.ts";
 import type { Membership } from "./membership.ts";
-import { joinsByToken } from "./options.ts";
+import { joinsByToken } from "../driver/join_options.ts";
 
 /** Like `Membership.start`, but returns undefined for a worker that has certificates of its own, or none. */
 export async function startMembership(

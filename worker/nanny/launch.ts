@@ -16,7 +16,7 @@ import { coreCount } from "../../runtime/processes/cgroup_limits.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
-import { joinsByToken } from "../join/options.ts";
+import { joinsByToken } from "../driver/join_options.ts";
 import { machineMemory, parseMemoryLimit } from "../memory/memory_limit.ts";
 import {
   environmentOf,

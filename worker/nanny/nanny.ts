@@ -70,7 +70,7 @@ export class Nanny implements AsyncDisposable {
   /**
    * Resolves when the nanny has closed because it, or its worker, was asked to. Rejects if the worker could
    * not be restarted (code `"WORKER_FAILED"`), or lost its scheduler (`"SCHEDULER_LOST"`), and
-   * if the certificate from a token is revoked (`"CERTIFICATE_REVOKED"`) or expires (`"CERTIFICATE_EXPIRED"`).
+   * if a token's certificate is revoked (`"CERTIFICATE_REVOKED"`) or expires (`"CERTIFICATE_EXPIRED"`).
    */
   get finished(): Promise<void> {
     return this.#shell.finished;

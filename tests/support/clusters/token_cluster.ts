@@ -25,7 +25,7 @@ export interface TokenClusterOptions {
   readonly journal?: boolean;
 }
 
-/** Disposing of it closes the client, the workers that it started and the scheduler, and removes the folder. */
+/** Disposing of it closes its client, workers and scheduler, and removes the folder. */
 export class TokenCluster implements AsyncDisposable {
   readonly pki: JoinPki;
   readonly folder: Folder;

@@ -8,7 +8,8 @@ export interface JoinOptions {
   /**
    * The token, or the path of a file that holds it. The worker makes its own key, has the scheduler sign it,
    * and renews the certificate while it runs. The token has the scheduler's address. Of `security` and the
-   * TLS settings, only the versions, ciphers and socket options apply.
+   * TLS settings, only the versions, ciphers, socket options and revoked entries apply. Rules in the settings
+   * apply if the scheduler has none.
    */
   join?: string;
   /**
