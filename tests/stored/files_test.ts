@@ -72,6 +72,25 @@ function copied(folder: Folder, name: string): string {
   return path;
 }
 
+Deno.test("a worker joins by token after issuers are added to the certificate folder of 0.1.0", async () => {
+  using folder = new Folder();
+  const files: Record<string, string> = JSON.parse(await Deno.readTextFile(testFile("certificates.json")));
+  for (const [name, text] of Object.entries(files)) Deno.chmodSync(folder.file(name, text), 0o600);
+  await dask("certs", folder.path, "--issuers");
+  const configOf = (...names: string[]) => {
+    const at = (name: string) => `${folder.path}/${name}`;
+    const pairs = names.map((name) => [name, { cert: at(`${name}.pem`), key: at(`${name}.key`) }]);
+    const tls = { "ca-file": at("ca.pem"), ...Object.fromEntries(pairs) };
+    return folder.file(`${names[0]}.json`, JSON.stringify({ distributed: { comm: { tls } } }));
+  };
+  const config = configOf("scheduler", "worker-issuer", "token-issuer");
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, config });
+  const join = await dask("token", "--config", config, "--address", scheduler.address);
+  await using _worker = await Worker.start(undefined, { nthreads: 1, join });
+  await using client = await Client.connect(scheduler.address, { config: configOf("client") });
+  assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
+});
+
 Deno.test("a cluster runs with the role files of 0.2.0, and finishes the work in its journal", async () => {
   using folder = new Folder();
   const [journal, config] = [copied(folder, "scheduler.journal"), copied(folder, "scheduler.yaml")];
