@@ -1,5 +1,5 @@
 // The refusals of joining, over real TLS, with and without authorization rules.
-import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { connect } from "node:tls";
 import { Client, Config, Scheduler, type Security, Worker } from "../../mod.ts";
 import { connect as dial } from "../../comm/core/connect.ts";
@@ -184,6 +184,32 @@ const REFUSALS: Readonly<Record<string, (setting: Setting) => Promise<unknown>>>
   "a joined worker that asks for a second id": async (setting) => {
     const member = await join(setting.address, setting.token);
     await assertNoCertificate(setting, "join_cluster", member, "worker", "this needs a join token");
+  },
+  "a joined worker's certificate as a client's": async ({ address, token }) => {
+    const { security } = await join(address, token);
+    const shown = { ...security, tlsClientCert: security.tlsWorkerCert ?? "" };
+    await assertRejects(() => Client.connect(address, { security: shown }), Error, "is a worker");
+  },
+  "the certificate of a joined worker's tasks as a worker's": async ({ address, token }) => {
+    await using comm = await dialAs(address, (await join(address, token)).security, "client");
+    const request = registration("tls://127.0.0.1:1", "impostor");
+    const { status, message = "" } = await call(comm, SCHEDULER_OPERATIONS["register-worker"], request);
+    assertMatch(`${status}: ${message}`, /^error: .*this needs a worker/);
+  },
+  "a joined worker that acts for an ordinary one, or commands it": async ({ address, security, token }) => {
+    await using worker = await Worker.start(address, { security, nthreads: 1 });
+    const member = await join(address, token);
+    const requests = [
+      [address, "unregister", { address: worker.address }, "may not act for the worker"],
+      [address, "retire_workers", { workers: [worker.address] }, "may not act for the worker"],
+      [address, "who_has", {}, "may not list all keys"],
+      [worker.address, "run", {}, "is a worker"],
+      [worker.address, "free_keys", { keys: [] }, "is a worker"],
+    ] as const;
+    for (const [to, op, fields, why] of requests) {
+      await using comm = await dialAs(to, member.security, "worker");
+      assertStringIncludes(await call(comm, untyped(op), fields).then(JSON.stringify, messageOf), why);
+    }
   },
   "a revocation by a joined worker's tasks": async ({ address, token }) => {
     const { security } = await join(address, token);
