@@ -52,7 +52,8 @@ export async function signRequest(
   const id = requester.kind === "token" ? newWorkerId(requester.id) : requester.id;
   const sign = async (kind: "worker" | "client"): Promise<string> =>
     await makeCertificate({
-      subject: [["OU", kind], ["CN", id]],
+      // Not "OU=client": a peer that knows no ids would apply its rules, by default that of an administrator.
+      subject: [["OU", kind === "worker" ? kind : "tasks"], ["CN", id]],
       uris: [
         ...joinUris(kind, id, requester.allowSubmit),
         ...kind === "worker" ? [issuerCopyUri(certificate)] : [],

@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
 import { JoinPki } from "../../tests/support/pki/join_pki.ts";
+import { AuthorizationRules } from "../authorization.ts";
 import { joinedOf, newJoinId, newWorkerId } from "../join_ids.ts";
 import { loadTlsContext } from "../live/tls_context.ts";
 import { SecurityError } from "../material/errors.ts";
@@ -35,6 +36,11 @@ Deno.test("signRequest gives each join a new id, a renewal the same, and a clien
     ...allowed,
     kind: "client",
   }]);
+  // A peer that knows only rules must not take the tasks for an administrator.
+  assertEquals(
+    new AuthorizationRules(pki.rules).grant(parseCertificate(renewed.clientCert ?? "")),
+    undefined,
+  );
 });
 
 Deno.test("signRequest backdates a certificate and ends it with its issuer, and renewalTime is at two thirds", async () => {
