@@ -131,11 +131,3 @@ export function joinedOf(path: readonly Certificate[]): JoinedPeer | undefined {
   }
   return undefined;
 }
-
-/**
- * Returns the `identity` of a token or joined worker. It ignores the certificate's other names, and can't
- * equal the hash that is the identity of an ordinary certificate.
- */
-export function joinedIdentity({ issuer, kind, id }: JoinedPeer): string {
-  return `${issuer}/${kind}/${id}`;
-}

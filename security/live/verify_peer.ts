@@ -8,8 +8,7 @@
  */
 
 import type { TlsInfo } from "../tls_session_info.ts";
-import { grantText } from "../../protocol/messages/types/access_grant.ts";
-import { joinedIdentity } from "../join_ids.ts";
+import { grantText, joinedIdentity } from "../../protocol/messages/types/access_grant.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";

@@ -28,6 +28,22 @@ export interface JoinedPeer {
   readonly allowSubmit: boolean;
 }
 
+/**
+ * Returns the `identity` of a token or joined worker. It ignores the certificate's other names, and can't
+ * equal the hash that is the identity of an ordinary certificate.
+ */
+export function joinedIdentity({ issuer, kind, id }: JoinedPeer): string {
+  return `${issuer}/${kind}/${id}`;
+}
+
+/**
+ * Returns a name for the credential behind an `identity`. All workers of one token have the same, because its
+ * holder can get any number of ids. An ordinary certificate's is its identity.
+ */
+export function credentialOf(identity: string): string {
+  return identity.replace(/(\/worker-[0-9a-f]+)-[0-9a-f]+$/, "$1");
+}
+
 const LEVELS: Readonly<Record<ClientAccess, number>> = { observe: 0, submit: 1, administer: 2 };
 
 /** Whether the access level `has` includes `needs`. */

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
+import { credentialOf } from "../../../../protocol/messages/types/access_grant.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Feature, ReachabilityHooks, Reader } from "../../model/feature_hooks.ts";
 import { canDial, lacksDirectInput, NO_RELAY_FOR_PYTHON } from "../../model/relayed_results.ts";
@@ -134,12 +135,14 @@ export class Reachability implements ReachabilityHooks, Feature {
 
 /**
  * Returns the identity under which a reader's report that it can't reach `holder` is counted. Workers that
- * share a certificate count as one reporter, because the certificate's owner could start any number of
- * workers. If the holder has the same certificate, it is probably shared by the whole cluster, so each reader
- * counts separately.
+ * share a certificate or a join token count as one reporter, because its owner could start any number of
+ * workers. If the holder has the same one, it is probably shared by the whole cluster, so each reader counts
+ * separately.
  */
 function reporterOf(reader: Reader, holder: WorkerState): Reader | string {
   assert(reader !== holder, "A worker reported a fetch failure against itself");
   const owner = reader?.info.owner ?? null;
-  return owner === null || owner === holder.info.owner ? reader : owner;
+  if (owner === null) return reader;
+  const credential = credentialOf(owner);
+  return credential === credentialOf(holder.info.owner ?? "") ? reader : credential;
 }

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { joinedIdentity } from "../../../../protocol/messages/types/access_grant.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Reachability } from "./reachability.ts";
 import type { Reader } from "../../model/feature_hooks.ts";
@@ -68,6 +69,22 @@ Deno.test("Reachability counts workers with one certificate as one peer, unless 
     ...["d-a: d-a", "e-a: e-a"],
   ]);
   assertEquals(failuresOf(reachWith("d-e c-e")).length, 5);
+});
+
+Deno.test("Reachability counts the workers of one token as one peer, unless the holder joined by it, too", () => {
+  const joined = (token: string, n: number) => {
+    const ids = { id: `worker-${token}-${n}`, token: `token-${token}`, issuer: "issuer-1" };
+    const owner = joinedIdentity({ kind: "worker", ...ids, allowSubmit: false });
+    return { address: ids.id as Address, info: { owner } } as WorkerState;
+  };
+  const isShunned = (holder: WorkerState, ...reporters: WorkerState[]) => {
+    const reach = new SchedulerDriver().machine.features.reachability;
+    for (const reporter of reporters) reach.add(reporter, holder, "no answer", 0);
+    return reach.failure(worker("b"), holder) !== undefined;
+  };
+  assertEquals(isShunned(joined("aa", 0), joined("bb", 1), joined("bb", 2)), false);
+  assertEquals(isShunned(joined("aa", 0), joined("bb", 1), joined("cc", 2)), true);
+  assertEquals(isShunned(joined("aa", 0), joined("aa", 1), joined("aa", 2)), true);
 });
 
 Deno.test("Reachability forgets each failure after five minutes, and those of a worker that leaves", () => {
