@@ -35,7 +35,7 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Until `work` ends, times one task after the other on an idle worker, and samples the scheduler's memory. */
+/** Until `work` ends, times tasks on an idle worker, and samples the scheduler's memory. */
 async function probeDuring(
   client: Client,
   schedulerPid: number,
