@@ -9,7 +9,7 @@ import { joinIdKind, tokenIdOf } from "../../security/join_ids.ts";
 import { looksLikeToken } from "../../security/material/token_text.ts";
 import { UsageError } from "../flags/flags.ts";
 import { printText } from "../program/run_as_process.ts";
-import { askOn, reachOwnScheduler } from "./job/requests.ts";
+import { askOn, reachOwnScheduler } from "./scheduler_requests.ts";
 import { parseCommand, type Subcommand } from "./subcommand.ts";
 
 const FLAGS = {

@@ -17,7 +17,7 @@ import { NANNY_OPERATIONS } from "./requests/nanny_operations.ts";
 import { WORKER_COMMANDS } from "./streams/scheduler_to_worker.ts";
 import { WORKER_STREAM } from "./streams/worker_to_scheduler.ts";
 
-/** The permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler, `t`oken. */
+/** Permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler, `t`oken. */
 const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
   ["O", { role: "client", access: "observe" }],
   ["S", { role: "client", access: "submit" }],

@@ -1,4 +1,4 @@
-/** The scheduler's side of joining by token: wires signing, revocation and the updates of workers together. */
+/** The scheduler's side of joining by token: signing, revocation and the updates of workers. */
 
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JOIN_OPERATIONS } from "../../protocol/messages/requests/joining.ts";

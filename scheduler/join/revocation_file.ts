@@ -32,7 +32,7 @@ export async function saveRevocation(original: Config, id: string): Promise<stri
   return path;
 }
 
-/** Returns the file in which a list of revocations takes effect, because a later list replaces earlier ones. */
+/** Returns the file in which a list of revocations takes effect: a later list replaces earlier ones. */
 function fileFor(config: Config): string {
   const files = filesOf(config);
   const layers = config.layers.map((layer) => [layer.source, new Config([layer])] as const);
@@ -75,8 +75,8 @@ async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * Returns the text of a YAML or JSON file with `id` added to its revocations; undefined if no edit has exactly
- * that effect. Comments and layout stay as they are.
+ * Returns the text of a YAML or JSON file with `id` added to its revocations; undefined if no edit has
+ * exactly that effect. Comments and layout stay as they are.
  */
 export function withRevoked(text: string, id: string): string | undefined {
   const before = settingsIn(text);

@@ -27,7 +27,7 @@ export class TrustUpdates {
     this.send([address], this.#trust);
   }
 
-  /** Sends `trust` to joined workers. Other Deno workers have their own files, and get only the revoked ids. */
+  /** Sends `trust` to joined workers. Other Deno workers have their own files, and get only revoked ids. */
   send(addresses: Iterable<Address>, trust: ClusterTrust): void {
     const ids = { revoked: trust.revoked.filter((entry) => joinIdKind(entry) !== undefined) };
     const concernsAll = this.#context.acceptsJoins || ids.revoked.length > 0;

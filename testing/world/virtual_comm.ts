@@ -470,7 +470,8 @@ export class VirtualComm implements Comm {
 
   /** Closes this end. The peer sees the close after the first `count` messages in flight. */
   #end(how: string, count: number, reason?: CommClosed): void {
-    if (this.carrier !== undefined) this.#post(null); // first, because a retired carrier closes with its last channel
+    // First, because a retired carrier closes with its last channel.
+    if (this.carrier !== undefined) this.#post(null);
     this.#fail(how, reason);
     if (this.carrier !== undefined) return;
     const peer = this.#peer;

@@ -1,4 +1,4 @@
-/** Python workers and clients beside a relayed worker, which they can't dial. Run by `deno task test interop`. */
+/** Python peers beside a relayed worker, which they can't dial. Run by `deno task test interop`. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { Client, Scheduler, TaskError, Worker } from "../../mod.ts";

@@ -13,7 +13,7 @@ import { type Flags, wholeNumber } from "../../flags/flags.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText, timeText } from "../job_text.ts";
 import { ABOUT_JOB } from "./records.ts";
-import { askOn, reachOwnScheduler } from "./requests.ts";
+import { askOn, reachOwnScheduler } from "../scheduler_requests.ts";
 
 const { get_job: getJob, get_job_output: getOutput } = SCHEDULER_OPERATIONS;
 

@@ -8,7 +8,7 @@ import { asciiJson } from "../../program/json.ts";
 import { printText } from "../../program/run_as_process.ts";
 import { parseCommand, type Subcommand } from "../subcommand.ts";
 import { jobTable, jobText, stateText } from "../job_text.ts";
-import { askOn, askScheduler, reachOwnScheduler } from "./requests.ts";
+import { askOn, askScheduler, reachOwnScheduler } from "../scheduler_requests.ts";
 
 const { list_jobs: listJobs, get_job: getJob, cancel_job: cancelJob } = SCHEDULER_OPERATIONS;
 

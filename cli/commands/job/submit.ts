@@ -15,7 +15,7 @@ import { printText } from "../../program/run_as_process.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText } from "../job_text.ts";
 import { followJob, note } from "./logs.ts";
-import { askOn, reachOwnScheduler } from "./requests.ts";
+import { askOn, reachOwnScheduler } from "../scheduler_requests.ts";
 
 /** Milliseconds that the upload and the start may take beyond `--timeout`. A first start downloads code. */
 const START_MS = 60_000;

@@ -102,8 +102,8 @@ function inputsFor(
  * Returns the addresses from which `ws` should fetch a result first: those of the other `holders` that accept
  * connections, or else all that it can dial. A worker that gets nothing there asks for the rest.
  */
-export function sourcesFor(ws: WorkerState, holders: readonly WorkerState[]): readonly Address[] { // hot: per input
-  const only = holders.length === 1 ? holders[0] : undefined;
+export function sourcesFor(ws: WorkerState, holders: readonly WorkerState[]): readonly Address[] {
+  const only = holders.length === 1 ? holders[0] : undefined; // hot: per input
   if (only !== undefined && !only.isRelayed) return only.addresses;
   const hasDirect = holders.some((holder) => !holder.isRelayed && holder !== ws);
   const addresses: Address[] = [];

@@ -1,14 +1,14 @@
 /** Sends the requests of the commands `job` and `revoke`, and words their errors for the terminal. */
 
-import type { Comm } from "../../../comm/core/comm.ts";
-import { CommTimeoutError } from "../../../comm/core/errors.ts";
-import { isPython } from "../../../comm/core/handshake.ts";
-import { RpcError } from "../../../comm/rpc/errors.ts";
-import { call } from "../../../comm/rpc/send_recv.ts";
-import { Deadline } from "../../../internal/async/deadline.ts";
-import { DistributedError } from "../../../internal/errors.ts";
-import type { FieldsOf, Operation } from "../../../protocol/messages/types/operation_table.ts";
-import { type CommandTarget, searchOf } from "../subcommand.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommTimeoutError } from "../../comm/core/errors.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { DistributedError } from "../../internal/errors.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
+import { type CommandTarget, searchOf } from "./subcommand.ts";
 
 /**
  * Connects to the scheduler.
