@@ -8,7 +8,7 @@
 
 import { fromBase64, toBase64, toHex } from "../internal/bytes.ts";
 import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
-import { type Certificate, parseCertificate } from "./x509/certificate.ts";
+import { type Certificate, nameText, parseCertificate } from "./x509/certificate.ts";
 
 /** What a certificate with an id is for. */
 export type JoinCertificateKind = JoinedPeer["kind"] | "worker-issuer" | "token-issuer";
@@ -104,6 +104,19 @@ export function isShortLived(certificate: Certificate): boolean {
 /** Whether a certificate has the marker of a worker issuer or a token issuer. */
 export function isJoinIssuer(certificate: Certificate): boolean {
   return (idIn(certificate, "worker-issuer") ?? idIn(certificate, "token-issuer")) !== undefined;
+}
+
+/**
+ * Explains the refusal of a token whose issuer is not among `anchors`; undefined for any other certificate.
+ * The usual advice, to trust its CA, would be unsafe.
+ */
+export function unknownTokenFault(leaf: Certificate, anchors: readonly Certificate[]): string | undefined {
+  const id = idIn(leaf, "token");
+  if (id === undefined || anchors.some((ca) => nameText(ca.subject) === nameText(leaf.issuer))) {
+    return undefined;
+  }
+  return `it shows ${id}, whose issuer is not trusted here: only a scheduler with that issuer in its ` +
+    'configuration ("token-issuer") accepts the token';
 }
 
 /**

@@ -74,7 +74,7 @@ function outcomeText({ id, workers, saved_in: savedIn }: Revoked): string {
     joinIdKind(id) === "token"
       ? `Withdrew ${id}, with all workers that joined by it.`
       : `Revoked ${id}. Its token, ${tokenIdOf(id)}, admits no more workers.`,
-    workers.length === 0 ? "No such worker is connected." : `Ended: ${workers.join(", ")}`,
+    workers.length === 0 ? "No connected worker was affected." : `Ended: ${workers.join(", ")}`,
     ...savedIn === null ? [] : [`Saved in the scheduler's file ${savedIn}`],
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
@@ -82,11 +82,8 @@ function outcomeText({ id, workers, saved_in: savedIn }: Revoked): string {
 
 function unsavedText(id: string, why: string): string {
   return `The revocation is in effect, but a restart of the scheduler would undo it, because ${why}. ` +
-    `Add these lines to the scheduler's configuration, or the id to the list that it has:
+    `Add these lines under "tls:" in the scheduler's configuration, or the id to the list that it has:
 
-distributed:
-  comm:
-    tls:
       revoked:
         - ${id}`;
 }

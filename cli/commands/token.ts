@@ -61,7 +61,7 @@ export async function createToken(args: readonly string[]): Promise<undefined> {
   const security = configuredSecurity(config);
   if (security.tlsSchedulerCert === undefined) {
     throw new UsageError(
-      "the scheduler's configuration is missing: give it with --config, such as certs/scheduler.yaml",
+      "the scheduler's certificate is missing: give --config the scheduler's file, such as certs/scheduler.yaml",
     );
   }
   const address = addressOf(given, config);
@@ -102,7 +102,11 @@ async function issuerOf(context: TlsContext, config: Config): Promise<Pair> {
   const { issuers } = TlsContext.material(context);
   const remedy = `"${commandLine("certs")} FOLDER --issuers`;
   if (issuers === undefined) {
-    throw new SecurityError(`The scheduler has no issuers for joining: add them with ${remedy}"`);
+    throw new SecurityError(
+      `The scheduler has no issuers for joining: add them with ${remedy}". In a configuration file of your ` +
+        'own, name their files as "cert" and "key" of "worker-issuer" and "token-issuer", under ' +
+        '"distributed.comm.tls"',
+    );
   }
   if (context.trust.revocation.entries.has(issuers.id)) {
     throw new SecurityError(

@@ -50,7 +50,7 @@ Deno.test("dask revoke saves in the scheduler's file, or else fails with the lin
   assertStringIncludes(unsaved.stderr, `the scheduler lacks ${mayWrite}`);
   assertStringIncludes(
     unsaved.stderr,
-    `\ndistributed:\n  comm:\n    tls:\n      revoked:\n        - ${tokenId}\n`,
+    `\n\n      revoked:\n        - ${tokenId}\n`,
   );
   await assertRejects(() => renew(address, other), CommAuthError);
 

@@ -118,7 +118,11 @@ const REFUSALS: Readonly<Record<string, (setting: Setting) => Promise<unknown>>>
     await assertNoConnection(setting, securityOfToken(token), /is closed to new joins/);
   },
   "a foreign token": async (setting) => {
-    await assertNoConnection(setting, securityOfToken(await FOREIGN.token(setting.address)), /CN=token-/);
+    await assertNoConnection(
+      setting,
+      securityOfToken(await FOREIGN.token(setting.address)),
+      /whose issuer is not trusted/,
+    );
   },
   "a token as a client's certificate": ({ address, token }) =>
     assertRejects(

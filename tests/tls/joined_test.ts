@@ -138,12 +138,12 @@ Deno.test("only the scheduler's listener for tokens accepts one, and only its ow
   await using worker = await link(token, await loadTlsContext(pki.security, "worker"), {
     acceptsTokens: true,
   });
-  assertRefused(worker.atListener, "another CA");
+  assertRefused(worker.atListener, "whose issuer is not trusted here");
   await using dashboard = await link(token, await loadTlsContext(pki.security, "scheduler"));
-  assertRefused(dashboard.atListener, "another CA");
+  assertRefused(dashboard.atListener, "whose issuer is not trusted here");
 
   const foreign = decodeToken(await (await JoinPki.make()).token(ADDRESS));
-  assertRefused(await atScheduler(await asWorker(foreign)), "another CA");
+  assertRefused(await atScheduler(await asWorker(foreign)), "whose issuer is not trusted here");
   const expired = await asWorker(decodeToken(await pki.token(ADDRESS)));
   expired.replaceCertificate(decodeToken(await pki.token(ADDRESS, { ttlMs: -60_000 })));
   assertRefused(await atScheduler(expired), "has expired");

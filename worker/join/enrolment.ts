@@ -122,7 +122,8 @@ export class Enrolment {
     } catch (error) {
       const why = this.#hasExpired(token)
         ? `it expired at ${token.expires.toISOString()}`
-        : "most likely it was withdrawn, one of its workers was revoked, or its issuer was replaced";
+        : "it was withdrawn, one of its workers was revoked, or the scheduler's configuration lacks its " +
+          "issuer; the scheduler's log says which";
       throw explained(error, `The scheduler refuses the token ${token.id}: ${why}. ${NEW_TOKEN}`, "token");
     }
   }

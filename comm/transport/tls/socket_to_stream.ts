@@ -19,6 +19,7 @@ import { issuerCopyIn } from "../../../security/join_ids.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
+import { unknownTokenFault } from "../../../security/join_ids.ts";
 import { diagnose } from "../../../security/x509/explain_rejection.ts";
 import {
   peerChain,
@@ -193,13 +194,10 @@ export function diagnosedRefusal(
   } catch {
     return undefined; // keep the TLS layer's original error
   }
-  const why = diagnose(
-    chain,
-    trust.anchors(acceptsTokens),
-    new Date(),
-    peer.way === "dial" ? "server" : "client",
-  );
-  const [leaf] = chain;
+  const [[leaf], anchors] = [chain, trust.anchors(acceptsTokens)];
+  const ofToken = leaf && unknownTokenFault(leaf, anchors);
+  if (ofToken !== undefined) return policyRefusal(peer, ofToken, { cause });
+  const why = diagnose(chain, anchors, new Date(), peer.way === "dial" ? "server" : "client");
   if (why !== undefined) return policyRefusal(peer, `its ${withIntermediatesHint(why, shown)}`, { cause });
   return leaf === undefined
     ? undefined
