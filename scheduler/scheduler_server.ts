@@ -173,6 +173,7 @@ export class SchedulerServer {
     this.#credentials = new Credentials(commOptions.context);
     const relay = this.#relay = new Relay({
       workers: this.#state.workers,
+      peers: this.#peers,
       commOptions,
       platform,
       blockedHandlers: settings.blockedHandlers,

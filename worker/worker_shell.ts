@@ -7,6 +7,7 @@
 import type { Comm, Listener } from "../comm/core/comm.ts";
 import type { CommOptions } from "../comm/core/connection_options.ts";
 import type { Platform } from "../comm/core/injected_dependencies.ts";
+import { RequestedTunnel } from "../comm/relay/requested_tunnel.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Deadline, timeoutMs } from "../internal/async/deadline.ts";
 import { messageOf } from "../internal/errors.ts";
@@ -156,6 +157,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
   readonly #listener: Listener;
+  readonly #requestedTunnel: RequestedTunnel;
   readonly #server: Server;
   readonly #pool: ConnectionPool;
   readonly #scope = new AsyncTaskGroup({ onError: (error) => this.#fail(error) });
@@ -196,6 +198,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#platform = platform;
     this.#listener = resources.listener;
     this.#server = resources.server;
+    this.#requestedTunnel = new RequestedTunnel(resources.contact, {
+      scheduler: () => comm.peerAddress,
+      server: resources.server,
+      commOptions,
+      platform,
+    });
     this.#executor = executor;
     this.#store = resources.store;
     this.#memory = resources.memory;
@@ -203,6 +211,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       ...commOptions,
       expect: "worker",
       scheduler: comm.peerAddress,
+      fallsBackToRelay: isRelayed(resources.contact),
       platform,
     });
     this.#credentials = resources.credentials;
@@ -455,6 +464,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         onStatus: (status) => this.#status.setRequested(status),
         onEndProgram: (job) => this.jobs.end(job),
         onTrust: (trust) => this.#applyTrust(trust),
+        onOpenTunnel: (secret) => this.#requestedTunnel.open(secret),
         onRejoined: () => {
           this.#status.setRequested("running"); // the scheduler sends tasks from now on
           this.jobs.onRejoined();
@@ -515,13 +525,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.driver.close();
     const jobsEnded = this.jobs.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
-    await this.#listener.close();
+    await Promise.all([this.#listener.close(), this.#requestedTunnel.close()]);
     await this.scheduler.unregister();
     this.#scope.abort();
     this.scheduler.stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close(), jobsEnded]);
     await this.#server.close();
     await this.#listener[Symbol.asyncDispose](); // a tunnel carries the server's comms until now
+    await this.#requestedTunnel[Symbol.asyncDispose]();
     await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();

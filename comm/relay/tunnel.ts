@@ -32,6 +32,8 @@ const pauseMs = exponentialBackoff(100, 2000);
 export interface TunnelParts {
   /** The address at which the role is reached. */
   readonly own: RelayedAddress;
+  /** Whether a refusal by the scheduler ends the tunnel, without a warning. Default: false. */
+  readonly endsIfRefused?: boolean;
   /** Returns the current address of the scheduler. */
   readonly scheduler: () => Address;
   /** Serves the callers. */
@@ -73,6 +75,11 @@ export class Tunnel implements Listener {
     this.#tasks.add((signal) => this.#keepOpen(signal));
   }
 
+  /** Whether the tunnel takes callers, and is opened again if it breaks. */
+  get isAccepting(): boolean {
+    return this.#isAccepting;
+  }
+
   async #keepOpen(signal: AbortSignal): Promise<void> {
     const { clock, ids } = this.#parts.platform;
     while (this.#isAccepting) {
@@ -84,7 +91,7 @@ export class Tunnel implements Listener {
         const text = `Cannot open the tunnel of ${this.contactAddress}: ${messageOf(error)}`;
         const isOutage = isTransientFailure(error);
         this.#opened.reject(isOutage ? new CommClosed(scheduler, text, { cause: error }) : error);
-        if (isOutage) logger.debug(text); // the worker's stream reports it
+        if (isOutage || !this.#isAccepting) logger.debug(text); // the worker's stream reports an outage
         else this.#log.about(scheduler, text);
       }
       await clock.sleep(pauseMs(++this.#failures) * (0.5 + ids.random() / 2), signal);
@@ -112,6 +119,7 @@ export class Tunnel implements Listener {
     if (error === undefined) await comm.write(CONFIRMATION);
     const channels = error === undefined ? comm.startMultiplexing?.((one) => this.#accept(one)) : undefined;
     if (channels === undefined) {
+      if (this.#parts.endsIfRefused === true) this.#isAccepting = false;
       throw new DistributedError("REGISTER", `"${comm.peerAddress}" refuses to relay: ${error}`);
     }
     this.#opened.resolve();

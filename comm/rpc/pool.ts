@@ -41,6 +41,11 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal">, R
    * `limit`. Default: false.
    */
   readonly opensFreely?: boolean | undefined;
+  /**
+   * Whether to reach a worker through the relay of `scheduler` if its own port can't be reached. Default:
+   * false.
+   */
+  readonly fallsBackToRelay?: boolean | undefined;
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
@@ -78,8 +83,9 @@ export class ConnectionPool implements AsyncDisposable {
   /** Creates an empty pool. */
   constructor(options: ConnectionPoolOptions = {}) {
     this.#options = options;
-    const { scheduler, platform = systemPlatform } = options;
-    this.#relay = scheduler && new RelayedDials(scheduler, platform.network, platform.clock);
+    const { scheduler, fallsBackToRelay, platform = systemPlatform } = options;
+    this.#relay = scheduler &&
+      new RelayedDials(scheduler, platform.network, platform.clock, fallsBackToRelay);
     this.#platform = { ...platform, network: this.#relay?.network ?? platform.network };
     this.#limit = options.limit ?? CONNECTIONS_MAX;
     this.#dials = new PendingDials(this.#platform.clock);
@@ -170,6 +176,7 @@ export class ConnectionPool implements AsyncDisposable {
   ): void {
     this.#requests.rejectQueued(address, reason);
     this.#dials.abort(address, reason);
+    this.#relay?.forget(address);
     for (const connection of this.#connections) {
       if (connection.comm.peerAddress === address) this.drop(connection, reason);
     }

@@ -15,6 +15,7 @@ import { CommAuthError } from "../core/errors.ts";
 import { parseHandshake } from "../core/handshake.ts";
 import type { Network } from "../core/injected_dependencies.ts";
 import { type Attempt, withRetries } from "../core/retry.ts";
+import { RelayFallback } from "./relay_fallback.ts";
 import { call } from "./send_recv.ts";
 import { SharedConnections } from "./shared_connections.ts";
 
@@ -58,22 +59,30 @@ export class RelayedDials {
   readonly network: Network;
   readonly #scheduler: Address;
   readonly #shared: SharedConnections;
+  readonly #fallback: RelayFallback | undefined;
   /** The certificate with which the shared connection was dialled. */
   #certificate: unknown = undefined;
   #isRetired = false;
 
-  constructor(scheduler: Address, direct: Network, clock: Clock) {
+  /** @param fallsBack Whether to use the relay also for workers whose open port can't be reached. */
+  constructor(scheduler: Address, direct: Network, clock: Clock, fallsBack = false) {
     this.#scheduler = scheduler;
     this.#shared = new SharedConnections(direct, clock, { keepsUsed: true });
+    const relayed = (worker: Address, options: ConnectOptions) =>
+      dialRelayed(worker, (signal) => this.#reach(worker, { ...options, signal }), options);
+    const fallback = this.#fallback = fallsBack
+      ? new RelayFallback((worker, options) => direct.connect(worker, options), relayed, clock)
+      : undefined;
     this.network = {
       connect: (address, options = {}) => {
-        if (!isRelayed(address)) return direct.connect(address, options);
-        const worker = address as Address;
-        return dialRelayed(worker, (signal) => this.#reach(worker, { ...options, signal }), options);
+        if (isRelayed(address)) return relayed(address as Address, options);
+        if (fallback === undefined || address === scheduler) return direct.connect(address, options);
+        return fallback.connect(address as Address, options);
       },
       listen: (address, options) => direct.listen(address, options),
       // The scheduler watches the worker's machine, and ends all relayed comms when that is gone.
-      probePort: (address, ...rest) => direct.probePort(isRelayed(address) ? scheduler : address, ...rest),
+      probePort: (address, ...rest) =>
+        direct.probePort(isRelayed(address) || fallback?.usesRelay(address) ? scheduler : address, ...rest),
       probeMachine: (address, signal) => direct.probeMachine(address, signal),
     };
   }
@@ -98,6 +107,11 @@ export class RelayedDials {
       if (comm.carrier?.receivedBytes === received) this.#shared.retire();
       throw error;
     }
+  }
+
+  /** Forgets how a worker that is gone was reached. */
+  forget(address: Address): void {
+    this.#fallback?.forget(address);
   }
 
   /** Closes the connection to the scheduler, now and in future, as soon as its last channel has closed. */

@@ -229,6 +229,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
       { revoked: [], rules: null },
     ]),
   },
+  "open-tunnel": { secret: NAME },
   "tell-console": { wanted: kind(same(true, false), [ABSENT, 1, "true"]) },
   "close-stream": {},
 };

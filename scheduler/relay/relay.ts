@@ -1,6 +1,7 @@
 /**
  * The relay: holds the tunnels of workers and nannies that can't be dialled, and connects callers to them.
- * It forwards bytes without decoding them, and never dials on a caller's behalf.
+ * It asks any other worker for a tunnel once a caller needs one. It forwards bytes without decoding them, and
+ * never dials on a caller's behalf.
  */
 
 import type { Channels, Comm } from "../../comm/core/comm.ts";
@@ -22,6 +23,7 @@ import {
 } from "../../protocol/messages/requests/relay.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
+import type { PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** Maximum milliseconds between heartbeats on a tunnel. They also keep a NAT from forgetting it. */
@@ -33,12 +35,17 @@ const HEARTBEAT_MAX_MS = 20_000;
  */
 const COLLECT_BYTES = 40 * 2 ** 20;
 
+/** Minimum milliseconds between two requests for a worker's tunnel, however many callers wait for it. */
+const ASK_AGAIN_MS = 1000;
+
 const NO_TUNNEL = "its tunnel to the scheduler is closed at the moment";
 
 /** What the relay needs from its scheduler. */
 export interface RelayHost {
   /** The registered workers. */
   readonly workers: Pick<SchedulerView["workers"], "has" | "ownerOf">;
+  /** The streams of the connected workers. */
+  readonly peers: Pick<PeerRegistry, "workers" | "sendToWorker" | "hurry">;
   /** Options for the scheduler's connections. */
   readonly commOptions: CommOptions;
   /** Clock and network. */
@@ -62,6 +69,8 @@ export class Relay {
   readonly #host: RelayHost;
   readonly #isOn: boolean;
   readonly #tunnels = new StringMap<Address, OpenedTunnel>();
+  /** The workers with an open port that were asked for a tunnel: with which secret, and when last. */
+  readonly #requests = new WeakMap<WorkerPeer, { readonly secret: string; readonly at: number }>();
   #uncollectedBytes = 0;
 
   constructor(host: RelayHost) {
@@ -114,10 +123,15 @@ export class Relay {
     if (comm.startMultiplexing === undefined || comm.carrier !== undefined) {
       throw new MessageError("a tunnel needs a network connection of its own");
     }
-    if (!isProven(request)) throw new MessageError(`the secret does not belong to "${address}"`);
+    if (!this.#isOwner(request)) {
+      const error = `the secret does not belong to "${address}"`;
+      if (isRelayed(address)) throw new MessageError(error);
+      return await comm.write({ error } satisfies RelayReply); // not logged: usual after a restart
+    }
     if (workers.has(address)) this.#host.checkSpeaksFor(comm, address, workers.ownerOf(address));
     await comm.write({} satisfies RelayReply);
     await comm.read(); // the confirmation
+    if (!this.#isOwner(request)) return; // the worker has left meanwhile
     const tunnel = { comm, channels: comm.startMultiplexing() };
     this.remove(address);
     this.#tunnels.set(address, tunnel);
@@ -129,13 +143,22 @@ export class Relay {
     if (this.#tunnels.get(address) === tunnel) this.#tunnels.delete(address);
   }
 
+  #isOwner(request: OpenTunnel): boolean {
+    if (isRelayed(request.address)) return isProven(request);
+    const peer = this.#host.peers.workers.get(request.address);
+    return peer !== undefined && this.#requests.get(peer)?.secret === request.secret;
+  }
+
   /** Connects `comm` to a registered worker, and forwards between them until either side closes. */
   async serveCaller({ address }: RelayRequest, comm: Comm): Promise<void> {
     if (comm.splice === undefined) throw new MessageError("an in-process comm can't be relayed");
-    const isRegistered = isRelayed(address) && this.#host.workers.has(address);
+    const error = isRelayed(address) ? undefined : this.#whyOnlyDirect(address, comm);
+    if (error !== undefined) return await comm.write({ error } satisfies RelayReply);
+    const isRegistered = this.#host.workers.has(address);
     const channel = isRegistered ? this.#tunnels.get(address)?.channels.open() : undefined;
     if (channel === undefined) {
-      const unavailable = isRegistered ? NO_TUNNEL : "the scheduler has no relayed worker with this address";
+      if (!isRelayed(address)) this.#askForTunnel(address);
+      const unavailable = isRegistered ? NO_TUNNEL : "the scheduler has no worker with this address";
       return await comm.write({ unavailable } satisfies RelayReply);
     }
     try {
@@ -147,6 +170,29 @@ export class Relay {
     } finally {
       channel.abort();
     }
+  }
+
+  /** Returns why `caller` may not use the relay for a worker with an open port; undefined if it may. */
+  #whyOnlyDirect(address: Address, caller: Comm): string | undefined {
+    // Its sandbox may allow the scheduler's address, but not the worker's.
+    if (caller.peerInfo.javascript?.sandbox !== undefined) return "a sandboxed task must dial it directly";
+    const comm = this.#host.peers.workers.get(address)?.comm;
+    if (comm === undefined) return undefined;
+    // Without TLS on its tunnel, the worker would not check the caller's certificate.
+    const losesTls = address.startsWith("tls://") && comm.tls === undefined;
+    return this.isOpenTo(comm) && !losesTls ? undefined : "this worker can't be relayed";
+  }
+
+  /** Asks a connected worker to open a tunnel. The caller retries meanwhile. */
+  #askForTunnel(address: Address): void {
+    const { peers, platform: { clock, ids } } = this.#host;
+    const peer = peers.workers.get(address);
+    if (peer === undefined) return;
+    const { secret = ids.uuid(), at = -Infinity } = this.#requests.get(peer) ?? {};
+    if (clock.now() - at < ASK_AGAIN_MS) return;
+    this.#requests.set(peer, { secret, at: clock.now() });
+    peers.sendToWorker(address, [{ op: "open-tunnel", secret }]);
+    peers.hurry(address);
   }
 
   readonly #onForwarded = (bytes: number): void => { // hot: per batch

@@ -9,11 +9,21 @@ const GROUPS = 7;
 /** Certificates are renewed after 16 s, which leaves a busy machine 8 s to do so. */
 const LIFETIME = "DASK_DISTRIBUTED__SCHEDULER__JOINED_CERTIFICATE_LIFETIME=24s";
 
-/** A shuffle whose input all three workers produce. Its last row waits for the file `go`. */
+/**
+ * A shuffle whose input all three workers produce. Its last row waits for the file `go`. Before that, the
+ * laptop reads a large result of the ordinary worker, and calls an actor there. In the end it takes over a
+ * scattered value from the others, which retire.
+ */
 const shuffle = (shared: string) =>
   `import { Client } from "jsr:@dask/distributed";
   import * as bag from "jsr:@dask/distributed/bag";
   await using client = await Client.connect(undefined, { config: "certs/client.yaml" });
+  const [plain, laptop] = ["plain", "laptop"].map((name) => client.with({ workers: [name] }));
+  const large = plain.submit(() => new Uint8Array(3_000_000));
+  const bytes = await laptop.submit((value) => value.length, large).result();
+  const actor = await plain.actor(class { host() { return Deno.env.get("HOST_NAME"); } });
+  const called = await laptop.submit((one) => one.host(), actor).result();
+  actor[Symbol.dispose]();
   const rows = bag.from(client, Array.from({ length: ${ROWS} }, (_, i) => i), { partitions: 12 });
   const marked = rows.map(async (i: number) => {
     const host = Deno.env.get("HOST_NAME");
@@ -28,7 +38,14 @@ const shuffle = (shared: string) =>
   });
   const groups = await marked.groupBy(({ i }) => i % ${GROUPS}, { partitions: 6 }).toArray();
   const { workers } = await client.schedulerInfo();
+  const value = await client.scatter(new Uint8Array(3_000_000), { workers: ["plain"] });
+  for (const name of ["walled", "plain"]) {
+    await client.retireWorkers({ workers: Object.keys(workers).filter((one) => workers[one].name === name) });
+  }
   console.log(JSON.stringify({
+    heirs: (await client.whoHas([value]))[value.key],
+    bytes,
+    called,
     sums: groups.sort(([a], [b]) => a - b).map(([, rows]) => rows.reduce((sum, { i }) => sum + i, 0)),
     hosts: [...new Set(groups.flatMap(([, rows]) => rows.map(({ host }) => host)))].sort(),
     workers: Object.keys(workers).sort(),
@@ -46,6 +63,7 @@ Deno.test(
       await hosts.add("laptop", "public", "nat"),
       await hosts.add("walled", "public", "firewall"),
     ];
+    await hosts.confine("laptop", head);
     const all = [head, plain, laptop, walled];
     await Promise.all(all.map((host) => host.run("deno install -g -A jsr:@dask/distributed/dask")));
     await head.run(`dask certs certs --address ${head.address}`);
@@ -57,7 +75,7 @@ Deno.test(
       return scheduler;
     };
     const first = await startScheduler();
-    await head.run("dask token --config certs/scheduler.yaml --output token");
+    await head.run("dask token --config certs/scheduler.yaml --allow-submit --output token");
 
     const startWorker = (name: string, host: Host, flag: string, file: string) => {
       host.write("home/given", Deno.readTextFileSync(head.outside(`home/${file}`)));
@@ -95,6 +113,9 @@ Deno.test(
     const sums = new Array<number>(GROUPS).fill(0);
     for (let i = 0; i < ROWS; i++) sums[i % GROUPS] = (sums[i % GROUPS] ?? 0) + i;
     assertEquals(JSON.parse(program.stdout), {
+      heirs: [before[0]?.[1]],
+      bytes: 3_000_000,
+      called: "plain",
       sums,
       hosts: ["laptop", "plain", "walled"],
       workers: before.map(([, address]) => address).sort(),

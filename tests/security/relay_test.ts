@@ -17,7 +17,7 @@ import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { decodeToken, tokenContext } from "../../security/join/token.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";
-import { startDecoy } from "../support/network/relayed.ts";
+import { reachingOnly, startDecoy } from "../support/network/relayed.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
 
@@ -81,9 +81,9 @@ Deno.test("The relay passes on a caller's sandbox, and refuses observers", async
   await assertRejects(() => commTo(observer, address), CommAuthError, 'The scheduler refuses "relay"');
 });
 
-Deno.test("The relay forwards only to registered relayed workers, and only its owner opens a tunnel", async () => {
+Deno.test("The relay forwards only to registered workers, and only its owner opens a tunnel", async () => {
   await using stack = new AsyncDisposableStack();
-  const { scheduler, worker, add, dial } = await start(stack);
+  const { scheduler, worker, dial } = await start(stack);
   const { open_tunnel: OPEN, relay: RELAY } = RELAY_OPERATIONS;
   const own = newRelayedAddress(worker.address, scheduler.address, systemPlatform.ids);
   const stolen = { ...own, address: worker.address };
@@ -91,10 +91,37 @@ Deno.test("The relay forwards only to registered relayed workers, and only its o
   const user = await pki.security("users");
   assertMatch((await call(await dial(user), OPEN, own)).error ?? "", /refuses "open_tunnel"/);
   assertEquals(await call(await dial(ofWorker), OPEN, own), {});
-  for (const address of [own.address, (await add()).address, scheduler.address]) {
+  for (const address of [own.address, scheduler.address]) {
     const { unavailable = "" } = await call(await dial(user), RELAY, { address });
-    assertMatch(unavailable, /no relayed worker with this address/);
+    assertMatch(unavailable, /no worker with this address/);
   }
+});
+
+Deno.test("Only a worker with an open port can open its tunnel, on which it applies its own rules", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { authorization: _, ...lenient } = ofScheduler;
+  const { scheduler, add, dial, poolOf } = await start(stack, lenient);
+  const { address } = await add();
+  const claim = async () => {
+    const request = { address, secret: systemPlatform.ids.uuid() };
+    const { error = "" } = await call(await dial(ofWorker), RELAY_OPERATIONS.open_tunnel, request);
+    assertMatch(error, /secret does not belong/); // despite the worker's own certificate
+  };
+  await claim();
+  const cutOff = { platform: reachingOnly(scheduler.address), fallsBackToRelay: true };
+  const user = await pki.lenient("users");
+  const pool = await poolOf(user, cutOff);
+  assert((await commTo(pool, address)).carrier !== undefined);
+  await claim();
+  await assertRejects(() => pool.call(address, TERMINATE, {}), Error, 'the certificate "CN=users,');
+
+  const handshake = handshakeInfo("", "", null, { sandbox: { net: true } });
+  const sandboxed = await connect(scheduler.address, {
+    ...await loadCommOptions(user, "client", config),
+    handshake,
+  });
+  stack.defer(() => sandboxed.abort());
+  assertMatch((await call(sandboxed, RELAY_OPERATIONS.relay, { address })).error ?? "", /sandboxed task/);
 });
 
 Deno.test("Revoking either end, at the scheduler or at the worker, closes relayed connections", async () => {

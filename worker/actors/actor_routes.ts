@@ -148,12 +148,13 @@ export class ActorRoutes {
   #poolWith(context: CommOptions["context"]): ConnectionPool {
     let pool = this.#taskPools.get(context);
     if (pool === undefined) {
-      const { commOptions, platform, scheduler } = this.#parts;
+      const { commOptions, contact, platform, scheduler } = this.#parts;
       pool = new ConnectionPool({
         ...commOptions,
         context,
         expect: "worker",
         scheduler,
+        fallsBackToRelay: isRelayed(contact),
         platform,
         limit: Infinity, // a limit could deadlock nested calls
         memory: undefined, // results are transferred to the task's thread, not shared

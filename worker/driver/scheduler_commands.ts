@@ -53,6 +53,8 @@ export interface CommandEffects {
   readonly onRejoined?: () => void;
   /** Called with the scheduler's revocations and rules, at registration and after each change. */
   readonly onTrust?: (trust: ClusterTrust) => void;
+  /** Called when the scheduler asks for a tunnel, which must be opened with `secret`. */
+  readonly onOpenTunnel?: (secret: string) => void;
 }
 
 /** What a restarted scheduler has listed so far. */
@@ -152,6 +154,9 @@ export class SchedulerCommands {
           break;
         case "trust-changed":
           this.#effects.onTrust?.(command.trust);
+          break;
+        case "open-tunnel":
+          this.#effects.onOpenTunnel?.(command.secret);
           break;
         case "close-stream":
           break; // handled by the stream's reader

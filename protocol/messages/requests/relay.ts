@@ -14,20 +14,28 @@ import {
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
-import { expecting, named, type Plain, WORKERS } from "../types/operation_table.ts";
+import { expecting, named, type Plain, THE_SCHEDULER, WORKERS } from "../types/operation_table.ts";
 
 /**
  * Worker or nanny → scheduler: turns this connection into a tunnel, on which the scheduler opens channels.
  * The sender confirms the response, so that no record arrives together with it.
  */
 export interface OpenTunnel extends Plain<"open_tunnel"> {
-  /** The relayed address that the tunnel serves. */
+  /** The address that the tunnel serves. */
   readonly address: Address;
-  /** The secret whose hash is part of `address`. */
+  /** The secret whose hash is part of a relayed `address`; otherwise that of {@linkcode TunnelRequest}. */
   readonly secret: string;
 }
 
-/** Client or worker → scheduler: connects this comm to a relayed worker. */
+/** Scheduler → worker with an open port: asks for a tunnel, because a caller can't reach that port. */
+export interface TunnelRequest {
+  /** Operation name. */
+  readonly op: "open-tunnel";
+  /** Proves that the tunnel comes from this worker, also if others have the same certificate. */
+  readonly secret: string;
+}
+
+/** Client or worker → scheduler: connects this comm to a worker. */
 export interface RelayRequest extends Plain<"relay"> {
   /** Address of the worker. */
   readonly address: Address;
@@ -98,3 +106,14 @@ export const RELAY_OPERATIONS = named({
     }),
   },
 });
+
+/** The rows in the table of a worker's commands. */
+export const RELAY_COMMANDS = {
+  "open-tunnel": {
+    access: THE_SCHEDULER,
+    parse: (message: RawMessage): TunnelRequest => ({
+      op: "open-tunnel",
+      secret: checkName(message, "secret"),
+    }),
+  },
+} as const;

@@ -52,6 +52,7 @@ import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../typ
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_to_scheduler.ts";
 import { REJOIN_COMMANDS } from "./rejoin.ts";
 import { TRUST_COMMANDS } from "../requests/joining.ts";
+import { RELAY_COMMANDS } from "../requests/relay.ts";
 
 /** A dependency of a task: its key, its size, and the workers that hold it. */
 export type Input = readonly [key: Key, nbytes: number, holders: readonly Address[]];
@@ -434,6 +435,7 @@ export const WORKER_COMMANDS = named({
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
   ...REJOIN_COMMANDS,
   ...TRUST_COMMANDS,
+  ...RELAY_COMMANDS,
   ...unimplemented(["shuffle-fail"]),
 });
 

@@ -399,6 +399,7 @@ function ownMessages(): unknown[] {
       reply: false,
     },
     { op: "relay", address: "tcp://a.2bb80d537b1da3e3.relay.invalid:9", reply: false },
+    [{ op: "open-tunnel", secret: "secret" }],
     // No machine has this directory, so nothing is started.
     { op: "submit_job", submission: "s", name: "n", ...NO_PROGRAM },
     { op: "start_job", ticket: { id: "0123abcd", secret: "s" }, ...NO_PROGRAM },

@@ -153,6 +153,7 @@ export class Targets {
       case "end-job-program":
       case "tell-console":
       case "trust-changed":
+      case "open-tunnel":
       case "still-held":
       case "still-assigned":
       case "rejoined":

@@ -150,6 +150,14 @@ export class Hosts implements AsyncDisposable {
     return address;
   }
 
+  /** Makes a host drop all that it sends to the other hosts, except to the scheduler's port of `head`. */
+  async confine(name: string, head: Host): Promise<void> {
+    const rules = "add table ip only; add chain ip only out { type filter hook output priority 0; }; " +
+      `add rule ip only out ip daddr ${head.address} tcp dport 8786 accept; ` +
+      `add rule ip only out ip daddr ${SUBNET}.2-${SUBNET}.254 drop`;
+    await shell(`ip netns exec ${this.#prefix}-${name} nft '${rules}'`);
+  }
+
   /** Adds a host that uses the public registries, or their mirrors. */
   async add(name: string, source: "public" | "mirror", exposure: Exposure = "open"): Promise<Host> {
     const own = await this.#namespace(name);

@@ -1,8 +1,10 @@
 /** Makes workers on loopback use the relay, without the seconds that a failing dial-back takes. */
 
 import type { Comm } from "../../../comm/core/comm.ts";
+import { type Platform, systemPlatform } from "../../../comm/core/injected_dependencies.ts";
 import { listen } from "../../../comm/core/listen.ts";
 import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
+import { orAborted } from "../../../internal/async/deadline.ts";
 import { Config } from "../../../runtime/config/config.ts";
 import type { Security } from "../../../security/security.ts";
 
@@ -37,6 +39,22 @@ export async function startDecoy(security?: Security): Promise<Decoy> {
     async [Symbol.asyncDispose]() {
       await listener.close();
       for (const comm of comms) comm.abort();
+    },
+  };
+}
+
+/** Returns a platform whose dials and probes get no answer, except from `scheduler`. */
+export function reachingOnly(scheduler: string): Platform {
+  const { network } = systemPlatform;
+  const silence = (signal?: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
+  return {
+    ...systemPlatform,
+    network: {
+      ...network,
+      connect: (address, options) =>
+        address === scheduler ? network.connect(address, options) : silence(options?.signal),
+      probePort: (address, signal, route) =>
+        address === scheduler ? network.probePort(address, signal, route) : silence(signal),
     },
   };
 }

@@ -98,6 +98,10 @@ export class RandomFaults implements Faults {
     const firewall = this.firewalls.get(to);
     if (firewall !== undefined) return firewall;
     if (to.kind !== "worker" || from.kind === "scheduler") return "works";
+    // A worker behind a firewall that drops packets reaches no other worker either, so it needs the relay.
+    if (this.firewalls.get(from) === "is not answered" && to.emulation === undefined) {
+      return "is not answered";
+    }
     if (this.#troubleOf(to) === "lonely") return "is refused";
     if (!this.#happens(this.#profile.gatherFailures * 0.5)) return "works";
     return this.world.random.chance(0.7) ? "is refused" : "is not answered";
