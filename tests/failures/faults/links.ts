@@ -34,7 +34,7 @@ export const LINKS: Faults = {
     tests: [
       [
         "tests/cluster/unreachable_test.ts",
-        "A worker that is unreachable at its address is refused, with the reason and advice",
+        "Without the relay, an unreachable worker is refused, with the reason and advice",
       ],
       [
         "tests/cluster/unreachable_test.ts",
