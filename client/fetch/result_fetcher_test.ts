@@ -39,14 +39,14 @@ function finished(workers: readonly Address[], key = "x"): KeyRef {
 Deno.test("ResultFetcher retries a busy worker without asking others", async () => {
   const answers = [{ status: "busy" }, { status: "OK", data: { x: serializeValue(7) } }];
   let asked = 0;
+  await using accepted = new AsyncDisposableStack(); // closing a listener leaves its connections open
   const listener = await listen("tcp://127.0.0.1:0", {
     onComm: async (comm) => {
+      accepted.use(comm);
       while (asked < answers.length) {
         await comm.read();
         await comm.write(answers[asked++]);
       }
-      await comm.read().catch(() => {});
-      comm.abort();
     },
   });
   const worker = listener.contactAddress;
