@@ -38,13 +38,15 @@ export async function startWithRetries<T>(
   start: (leftMs: number) => Promise<T>,
   { clock, logger, signal, timeout, hasReached = () => true }: StartupRetryOptions,
 ): Promise<T> {
-  const end = clock.now() + timeoutMs(timeout);
-  return await retry(() => start(Math.max(end - clock.now(), 1)), {
+  let leftMs = timeoutMs(timeout); // exact for the first attempt, whose error message quotes it
+  const end = clock.now() + leftMs;
+  return await retry(() => start(Math.max(leftMs, 1)), {
     clock,
     signal,
     delayMs,
     shouldRetry(error, failures) {
-      const isOver = signal?.aborted === true || clock.now() + delayMs(failures) >= end;
+      leftMs = end - clock.now() - delayMs(failures);
+      const isOver = signal?.aborted === true || leftMs <= 0;
       if (isOver || !hasReached() || !isConnectionLost(error)) return false;
       logger.warning(`Cannot register: ${messageOf(error)}. Looking for a scheduler again`);
       return true;
