@@ -8,7 +8,9 @@ export const DUCKDB = "2.0.1";
 
 /** Installs DuckDB for `python` into the user's cache, and returns the folder for `PYTHONPATH`. */
 export async function installDuckDb(python: string): Promise<string> {
-  const folder = `${cacheFolder()}/dask-distributed/duckdb-${DUCKDB}`;
+  // Each version of Python needs its own build.
+  const tag = await run([python, "-c", "import sys; print(sys.implementation.cache_tag)"], { quiet: true });
+  const folder = `${cacheFolder()}/dask-distributed/duckdb-${DUCKDB}-${tag.output.trim()}`;
   if (await Deno.stat(`${folder}/duckdb`).catch(() => undefined)) return folder;
   const install = ["install", "--only-binary=:all:", "--target", folder, `duckdb==${DUCKDB}`];
   const { code, output } = await run([python, "-m", "pip", ...install], { quiet: true });
