@@ -30,7 +30,7 @@ interface Measured {
   readonly many: readonly number[];
 }
 
-const NODE_PACKAGES = ["bullmq@6.7.12", "ioredis@6.2.0", "piscina@5.4.0"];
+const NODE_PACKAGES = ["bullmq@6.9.14", "ioredis@6.2.0", "piscina@5.4.0"];
 
 const programs = new URL("peers/", import.meta.url);
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { GRAPH_SHAPES, type GraphShape } from "../../tests/support/scheduler/graph_shapes.ts";
 import { AdjacencyLists } from "./adjacency_lists.ts";
 import { heldResults, lowMemoryOrder, lowMemoryOrderSync } from "./low_memory_order.ts";
@@ -31,8 +31,8 @@ function heldAfterOrdering(graph: GraphShape) {
   return heldResults(inputs, lowMemoryOrderSync(inputs, submitted));
 }
 
-Deno.test("DepthFirstOrder orders each task once, after its inputs", () => {
-  fc.assert(fc.property(GRAPH_SHAPES, fc.boolean(), (graph, takesDetours) => {
+Deno.test("DepthFirstOrder orders each task once, after its inputs", async () => {
+  await fc.assert(fc.property(GRAPH_SHAPES, fc.boolean(), (graph, takesDetours) => {
     const order = walk(graph, takesDetours);
     assertEquals(order.toSorted((a, b) => a - b), range(graph.length));
     order.forEach((task, place) => assert(graph[task]?.every((input) => order.indexOf(input) < place)));

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { FileChangedError } from "../../storage/storage.ts";
@@ -15,7 +15,7 @@ Deno.test("readText gives each line once, for any block size", async () => {
   });
   const lineEnd = fc.constantFrom("\n", "\r\n");
   await fc.assert(
-    fc.asyncProperty(lines, lineEnd, fc.integer({ min: 1, max: 30 }), async (lines, lineEnd, blockSize) => {
+    fc.property(lines, lineEnd, fc.integer({ min: 1, max: 30 }), async (lines, lineEnd, blockSize) => {
       const path = folder.file("a.txt", `\ufeff${lines.map((line) => line + lineEnd).join("")}`);
       assertEquals(await readRows("text", path, { blockSize }), lines);
     }),

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { FrameError } from "../../protocol/framing/frames.ts";
@@ -120,7 +120,7 @@ Deno.test("Multiplexer delivers each channel's bytes in order, both ways, howeve
     fc.integer({ min: 20_000, max: 300_000 }).map((large) => [...small, large])
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(channel, { maxLength: 4 }), sizes, async (channels, sizes) => {
+    fc.property(fc.array(channel, { maxLength: 4 }), sizes, async (channels, sizes) => {
       const { dialling, accepting, pair } = carriers(sizes);
       await Promise.all(channels.map(async ({ lengths, hasRoom }, seed) => {
         const [own, other] = await pair();
@@ -269,7 +269,7 @@ Deno.test("Multiplexer drops a peer that opens channels without end, and reads n
 Deno.test("Multiplexer closes cleanly after arbitrary records", async () => {
   const one = fc.tuple(fc.nat(3), fc.nat(4), fc.oneof(fc.nat(20), fc.nat(2 ** 24 - 1)), fc.uint8Array());
   await fc.assert(
-    fc.asyncProperty(fc.array(one), async (rows) => {
+    fc.property(fc.array(one), async (rows) => {
       const [near, far] = link();
       const echoes: Promise<unknown>[] = [];
       const echo = async (channel: ByteStream) => {

@@ -1,4 +1,4 @@
-import { type FeatureExtractionPipeline, pipeline } from "npm:@huggingface/transformers@4.3.2";
+import { type FeatureExtractionPipeline, pipeline } from "npm:@huggingface/transformers@4.4.0";
 
 // A thread evaluates this module once, so its tasks share the model.
 let model: Promise<FeatureExtractionPipeline> | undefined;

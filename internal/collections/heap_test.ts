@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Heap, type HeapItem } from "./heap.ts";
 
 interface Item extends HeapItem {
@@ -9,10 +9,10 @@ interface Item extends HeapItem {
 const byValue = (left: Item, right: Item) => left.value < right.value;
 const item = (value: number): Item => ({ value, heapIndex: -1 });
 
-Deno.test("Heap gives items back in order, whatever was pushed and removed in between", () => {
+Deno.test("Heap gives items back in order, whatever was pushed and removed in between", async () => {
   // A positive number is pushed; a negative one removes the item at that distance from the front of the list.
   const steps = fc.array(fc.integer({ min: -20, max: 100 }), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (numbers) => {
       const heap = new Heap<Item>(byValue);
       const model: Item[] = [];

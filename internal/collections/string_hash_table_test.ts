@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { KeyTable } from "./string_hash_table.ts";
 import { StringMap } from "./string_map.ts";
@@ -8,7 +8,7 @@ interface Value {
   readonly number: number;
 }
 
-Deno.test("KeyTable behaves like a Map", () => {
+Deno.test("KeyTable behaves like a Map", async () => {
   const keys = fc.oneof(
     fc.constantFrom("a", "b", "c", "", "__proto__", "1000131072", "7"),
     fc.constantFrom("a", "b", "c").map((name) => `${name} collides`),
@@ -19,7 +19,7 @@ Deno.test("KeyTable behaves like a Map", () => {
     size: "large",
     maxLength: 300,
   });
-  fc.assert(fc.property(steps, (all) => {
+  await fc.assert(fc.property(steps, (all) => {
     const [table, model] = [new KeyTable<string, Value>(), new Map<string, Value>()];
     let [ours, theirs] = [table.keys(), model.keys()];
     for (const [number, [op, key]] of all.entries()) {

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BIG_FRAME_BYTES, encodeFrames, FrameError, type FrameLimits, FrameReader } from "./frames.ts";
 
 const tightLimits: FrameLimits = { frames: 8, bytes: 4096 };
@@ -63,7 +63,7 @@ Deno.test("FrameReader reads messages that are cut in two anywhere", () => {
   }
 });
 
-Deno.test("FrameReader reads what encodeFrames wrote, for any frames and any cuts", () => {
+Deno.test("FrameReader reads what encodeFrames wrote, for any frames and any cuts", async () => {
   const frame = fc.oneof(
     fc.uint8Array({ maxLength: 40 }),
     fc.integer({ min: BIG_FRAME_BYTES - 1, max: BIG_FRAME_BYTES + 1 }).map((size) =>
@@ -71,7 +71,7 @@ Deno.test("FrameReader reads what encodeFrames wrote, for any frames and any cut
     ),
   );
   const messages = fc.array(fc.array(frame, { maxLength: 6 }), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.nat(200_000), { maxLength: 12 }), (expected, places) => {
       const wire = concat(expected.flatMap((frames) => encodeFrames(frames)));
       const cuts = places.filter((place) => place < wire.length).sort((a, b) => a - b);

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { lz4CompressToScratch, lz4Decompress, lz4DecompressInto, lz4Sequences } from "./lz4.ts";
 import { maybeCompress } from "./compression.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
@@ -8,13 +8,13 @@ const seed = 20260805;
 
 const lz4Compress = (plain: Uint8Array) => lz4CompressToScratch(plain).slice();
 
-Deno.test("lz4Decompress undoes lz4Compress for any bytes", () => {
+Deno.test("lz4Decompress undoes lz4Compress for any bytes", async () => {
   const part = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     fc.tuple(fc.nat(255), fc.nat(1000)).map(([byte, count]) => new Uint8Array(count).fill(byte)),
     fc.nat(1000).map((count) => Uint8Array.from({ length: count }, (_, i) => i % 7)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const plain = Uint8Array.from(parts.flatMap((bytes) => [...bytes]));
       assertEquals(lz4Decompress(lz4Compress(plain)), plain);
@@ -35,9 +35,9 @@ Deno.test("lz4Compress copes with repetitions beyond its window, and with noise"
   assertEquals(lz4Decompress(lz4Compress(plain)), plain);
 });
 
-Deno.test("lz4Decompress refuses damaged blocks, and never fails otherwise", () => {
+Deno.test("lz4Decompress refuses damaged blocks, and never fails otherwise", async () => {
   const good = lz4Compress(new TextEncoder().encode("dask and dask and dask and dask and no more"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(good.length - 1), fc.nat(255), fc.nat(good.length), (at, byte, end) => {
       const damaged = good.slice(0, end);
       if (at < end) damaged[at] = byte;

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { heapBytes } from "../../tests/support/heap.ts";
 import { decodeLimits, decodeMessage, decodeMessageInSlices, encodeMessage } from "./message.ts";
 import { STEP_BYTES } from "../msgpack/decode.ts";
@@ -119,7 +119,7 @@ Deno.test("decodeMessage rejects maps, sets and strings that are too large to de
   bothRefuse([text], "a string has 16777217 bytes");
 });
 
-Deno.test("decodeMessageInSlices returns what decodeMessage does, or fails as it does", () => {
+Deno.test("decodeMessageInSlices returns what decodeMessage does, or fails as it does", async () => {
   const values = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 5 },
@@ -142,7 +142,7 @@ Deno.test("decodeMessageInSlices returns what decodeMessage does, or fails as it
       return String(error);
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.integer({ min: 0, max: 200 }), fc.nat(100), (value, most, rest) => {
       const frames = encodeMessage(["x".repeat(STEP_BYTES - rest), value]); // a step ends within the value
       const limits = decodeLimits({ values: most, depth: 5 });

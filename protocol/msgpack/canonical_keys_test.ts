@@ -1,5 +1,5 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { canonicalKey, keysFromUserInput, keyText, rawKey } from "./canonical_keys.ts";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 
@@ -75,15 +75,15 @@ const key = fc.oneof(
   fc.array(fc.oneof(scalar, fc.array(scalar, { maxLength: 3 })), { maxLength: 4 }),
 );
 
-Deno.test("rawKey returns the key of a canonical form", () => {
-  fc.assert(fc.property(key, (raw) => {
+Deno.test("rawKey returns the key of a canonical form", async () => {
+  await fc.assert(fc.property(key, (raw) => {
     const form = canonicalKey(raw) ?? "";
     assertEquals(canonicalKey(rawKey(form)), form);
   }));
 });
 
-Deno.test("encodeMessage writes original keys, also as keys of maps, and leaves other text alone", () => {
-  fc.assert(fc.property(key, (raw) => {
+Deno.test("encodeMessage writes original keys, also as keys of maps, and leaves other text alone", async () => {
+  await fc.assert(fc.property(key, (raw) => {
     const form = canonicalKey(raw) ?? "";
     const message = { key: form, who_has: { [form]: ["tcp://a:1"] }, nbytes: { plain: 1 } };
     const decoded = decodeMessage(encodeMessage(message)) as Record<string, unknown>;

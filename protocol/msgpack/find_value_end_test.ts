@@ -1,16 +1,16 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeMsgpack, encodeMsgpack, MsgpackError } from "./msgpack.ts";
 import { isOneValue } from "./find_value_end.ts";
 
-Deno.test("isOneValue accepts a whole value, but not a truncated one or one with trailing bytes", () => {
+Deno.test("isOneValue accepts a whole value, but not a truncated one or one with trailing bytes", async () => {
   const leaf = fc.oneof(fc.jsonValue(), fc.uint8Array({ maxLength: 300, size: "max" }), fc.maxSafeInteger());
   const values = fc.oneof(
     leaf,
     fc.array(leaf, { maxLength: 20, size: "max" }),
     fc.dictionary(fc.string(), leaf),
   );
-  fc.assert(fc.property(values, fc.nat(), (value, cut) => {
+  await fc.assert(fc.property(values, fc.nat(), (value, cut) => {
     const frame = encodeMsgpack(value);
     assert(isOneValue(frame));
     assert(!isOneValue(frame.subarray(0, cut % frame.length)));

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runInNewContext } from "node:vm";
 import { decodeMsgpack, encodeMsgpack, encodePlain, MsgpackError } from "./msgpack.ts";
 import { EnumMember, Float, Serialized } from "./serialized.ts";
@@ -45,7 +45,7 @@ Deno.test("encodeMsgpack writes non-integers as doubles, including -0 and NaN", 
   assertEquals(encodeMsgpack(new Float(1)).byteLength, 9);
 });
 
-Deno.test("decodeMsgpack restores plain data", () => {
+Deno.test("decodeMsgpack restores plain data", async () => {
   const plain = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },
@@ -59,7 +59,7 @@ Deno.test("decodeMsgpack restores plain data", () => {
       fc.dictionary(fc.string({ unit: "binary" }), tie("value"), { noNullPrototype: true }),
     ),
   })).value;
-  fc.assert(
+  await fc.assert(
     fc.property(plain, (value) => {
       const encoded = encodePlain(value);
       assert(encoded !== undefined);
@@ -70,8 +70,8 @@ Deno.test("decodeMsgpack restores plain data", () => {
   );
 });
 
-Deno.test("decodeMsgpack throws only MsgpackError, whatever the bytes", () => {
-  fc.assert(
+Deno.test("decodeMsgpack throws only MsgpackError, whatever the bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       try {
         decodeMsgpack(bytes);
@@ -161,7 +161,7 @@ Deno.test("decodeMsgpack makes a Map with all entries if some keys are not strin
   assertEquals(decodeMsgpack(encodeMsgpack(new Map([["a", 1]]))), { a: 1 });
 });
 
-Deno.test("decodeMsgpack tells keys apart that look alike as bytes or hash alike", () => {
+Deno.test("decodeMsgpack tells keys apart that look alike as bytes or hash alike", async () => {
   const keys = [
     "é",
     "Ã©",
@@ -178,7 +178,7 @@ Deno.test("decodeMsgpack tells keys apart that look alike as bytes or hash alike
   ];
   const record = Object.fromEntries(keys.map((key, i) => [key, i]));
   for (let round = 0; round < 3; round++) assertEquals(decodeMsgpack(encodeMsgpack(record)), record);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.string({ unit: "grapheme", maxLength: 3 })), (names) => {
       const fields = Object.fromEntries(names.map((name) => [name, name]));
       assertEquals(decodeMsgpack(encodeMsgpack(fields)), fields);
@@ -390,9 +390,9 @@ Deno.test("decodeMsgpack reads large arrays one after the other", () => {
   }
 });
 
-Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, and none that is cut", () => {
+Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, and none that is cut", async () => {
   const rest = fc.array(fc.oneof(fc.double(), fc.integer(), fc.constantFrom(null, "a", 2n ** 60n, [0.5])));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom([], [0]),
       fc.array(fc.double(), { maxLength: 12 }),
@@ -408,7 +408,7 @@ Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, 
   );
 });
 
-Deno.test("decodeMsgpack accepts the same strings as a strict decoder, also from shared memory", () => {
+Deno.test("decodeMsgpack accepts the same strings as a strict decoder, also from shared memory", async () => {
   const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const edges = [0x41, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc2, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5];
   const texts = ["\ufffd", "\ufeff", "é", "漢", "😀", "x".repeat(70), "y".repeat(20_000)];
@@ -430,7 +430,7 @@ Deno.test("decodeMsgpack accepts the same strings as a strict decoder, also from
     }
     assertEquals(decodeMsgpack(bytes), expected);
   });
-  fc.assert(isSame, { seed, numRuns: 2000 });
+  await fc.assert(isSame, { seed, numRuns: 2000 });
 });
 
 Deno.test("decodeMsgpack avoids TextDecoder's slow paths: strict mode and shared memory", () => {

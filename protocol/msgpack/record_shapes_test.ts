@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { printedWithNatives } from "../../tests/support/protocol/natives.ts";
 import { encodeMsgpack } from "./msgpack.ts";
 import { decodeMsgpack } from "./decode.ts";
@@ -21,7 +21,7 @@ function teach(names: readonly string[], shapes = shapeCacheFor(names.length), m
 /** Long enough for a value to be decoded by shape. */
 const PADDING = "p".repeat(300);
 
-Deno.test("Records with a cached shape, or nearly that shape, have the same bytes and values as without it", () => {
+Deno.test("Records with a cached shape, or nearly that shape, have the same bytes and values as without it", async () => {
   const names = [
     "a",
     "id",
@@ -50,7 +50,7 @@ Deno.test("Records with a cached shape, or nearly that shape, have the same byte
     fc.tuple(keys, fc.array(value, { minLength: 10, maxLength: 10 }))
       .map(([some, values]) => Object.fromEntries(some.map((name, i) => [name, values[i]])));
   const rows = fc.array(recordOf(fc.oneof(leaf, leaf, recordOf(leaf))));
-  fc.assert(
+  await fc.assert(
     fc.property(rows, (given) => {
       const value = [PADDING, given];
       const bytes = encodeMsgpack(value); // messages don't use shapes

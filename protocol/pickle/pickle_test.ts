@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./decode.ts";
 import { joinBytes } from "../framing/payload_shards.ts";
 import { encodePickle, pickleBytesTuple } from "./encode.ts";
@@ -8,7 +8,7 @@ import { SerializationError } from "../msgpack/serialized.ts";
 
 const seed = 20260804;
 
-Deno.test("plainFromPython restores what encodePickle wrote", () => {
+Deno.test("plainFromPython restores what encodePickle wrote", async () => {
   const value = fc.letrec((tie) => ({
     any: fc.oneof(
       { maxDepth: 3 },
@@ -25,13 +25,13 @@ Deno.test("plainFromPython restores what encodePickle wrote", () => {
       fc.dictionary(fc.string(), tie("any"), { noNullPrototype: true }),
     ),
   })).any;
-  fc.assert(
+  await fc.assert(
     fc.property(value, (any) => assertEquals(plainFromPython(decodePickle(encodePickle(any))), any)),
     { seed, numRuns: 300 },
   );
 });
 
-Deno.test("decodePickle throws only SerializationError, whatever the bytes", () => {
+Deno.test("decodePickle throws only SerializationError, whatever the bytes", async () => {
   const bytes = fc.array(
     fc.constantFrom(
       ...Uint8Array.from(
@@ -71,7 +71,7 @@ Deno.test("decodePickle throws only SerializationError, whatever the bytes", () 
     ),
     { maxLength: 30 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (list) => {
       try {
         plainFromPython(decodePickle(Uint8Array.from(list)));

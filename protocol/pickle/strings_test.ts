@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodePickle } from "./decode.ts";
 import { encodePickle } from "./encode.ts";
 import { decodePythonString, encodePythonString } from "./strings.ts";
@@ -11,11 +11,11 @@ Deno.test("encodePickle writes lone surrogates as Python does", () => {
   assertEquals(decodePickle(python), "a\ud800x\u{1f600}");
 });
 
-Deno.test("decodePythonString restores every string, and takes any bytes", () => {
+Deno.test("decodePythonString restores every string, and takes any bytes", async () => {
   const text = fc.string({
     unit: fc.constantFrom("a", "é", "\ufffd", "\ud7ff", "\ud800", "\udfff", "\ue000"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(text, (any) => assertEquals(decodePythonString(encodePythonString(any)), any)),
     { seed: 20261222 },
   );

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { frameToString } from "../framing/frame_strings.ts";
 import { MsgpackError } from "../framing/message.ts";
 import { splitPayload } from "../framing/payload_shards.ts";
@@ -64,8 +64,8 @@ Deno.test("payloadOfKind gives arrays of one length one header, and refuses unkn
   }
 });
 
-Deno.test("fromInline accepts any bytes; damaged ones fail only when read, and are never inlined in a task", () => {
-  fc.assert(
+Deno.test("fromInline accepts any bytes; damaged ones fail only when read, and are never inlined in a task", async () => {
+  await fc.assert(
     fc.property(fc.nat(15), fc.uint8Array({ maxLength: 20 }), (kind, bytes) => {
       const inline = Uint8Array.of(0xc1, kind, ...bytes);
       fromInline(inline);

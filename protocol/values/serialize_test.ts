@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { sharedCopy } from "../../internal/v8/shared_memory.ts";
 import { isStoredView } from "./clone/shared_result_views.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 import { encodeMsgpack } from "../msgpack/msgpack.ts";
 import { joinFrames, splitPayload } from "../framing/payload_shards.ts";
@@ -105,14 +105,14 @@ Deno.test("deserializeValue gives arrays a buffer of their own, and large ones t
   assertStrictEquals(large.buffer, payload.frames[0]?.buffer);
 });
 
-Deno.test("deserializeValue restores any plain data", () => {
-  fc.assert(
+Deno.test("deserializeValue restores any plain data", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => assertEquals(roundTrip(value), value)),
     { seed, numRuns: 300 },
   );
 });
 
-Deno.test("deserializeValue restores any value that structured clone takes", () => {
+Deno.test("deserializeValue restores any value that structured clone takes", async () => {
   const anything = fc.anything({
     withBigInt: true,
     withDate: true,
@@ -123,7 +123,7 @@ Deno.test("deserializeValue restores any value that structured clone takes", () 
     withNullPrototype: false,
     stringUnit: "binary",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (value) => assertEquals(roundTrip([value, undefined]), [value, undefined])),
     { seed, numRuns: 500 },
   );
@@ -212,7 +212,7 @@ Deno.test("serializeValue leaves out what lies between views that are far apart"
   assertEquals([whole[0].byteOffset, whole[2].byteLength], [7_200_000, 8_000_000]);
 });
 
-Deno.test("deserializeValue keeps the bytes of views that are far apart, and which of them they share", () => {
+Deno.test("deserializeValue keeps the bytes of views that are far apart, and which of them they share", async () => {
   const classes = [Uint8Array, Int16Array, Float32Array, Float64Array];
   const place = fc.tuple(fc.constantFrom(...classes), fc.nat(3), fc.nat(24), fc.nat(24));
   const bytesOf = (view: ArrayBufferView) => new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
@@ -228,7 +228,7 @@ Deno.test("deserializeValue keeps the bytes of views that are far apart, and whi
       for (const all of [views, back]) bytesOf(all[i] as ArrayBufferView).fill(i);
     }
   });
-  fc.assert(isKept, { seed });
+  await fc.assert(isKept, { seed });
 });
 
 Deno.test("serializeValue makes no frame for each of many short arrays, and copies no long one", () => {
@@ -398,7 +398,7 @@ Deno.test("deserializeValue refuses unknown families and damaged payloads", () =
   }
 });
 
-Deno.test("decodeClone throws only its own errors, whatever was changed in the bytes", () => {
+Deno.test("decodeClone throws only its own errors, whatever was changed in the bytes", async () => {
   const value = {
     a: [1, , new Date(1)],
     m: new Map([[1n, new Set(["x"])]]),
@@ -407,7 +407,7 @@ Deno.test("decodeClone throws only its own errors, whatever was changed in the b
   };
   const { frames } = serializeValue(value);
   const body = frames[0] ?? new Uint8Array();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(body.length - 1), fc.nat(255), (at, byte) => {
       const damaged = body.slice();
       damaged[at] = byte;

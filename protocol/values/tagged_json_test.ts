@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TAGGED } from "../../tests/support/journal/golden_values.ts";
 import { type BytesCodec, fromTagged, toTagged } from "./tagged_json.ts";
 
@@ -30,7 +30,7 @@ Deno.test("toTagged writes each tag in the form that stored files have", () => {
   assertEquals(Object.is(throughJson(-0), -0), true);
 });
 
-Deno.test("fromTagged reverses toTagged, also for names that look like tags", () => {
+Deno.test("fromTagged reverses toTagged, also for names that look like tags", async () => {
   const name = fc.constantFrom("a", "", "$", "$bytes", "$object", "__proto__", "\ud800");
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -41,7 +41,7 @@ Deno.test("fromTagged reverses toTagged, also for names that look like tags", ()
       fc.array(fc.tuple(name, tie("value")), { maxLength: 3 }).map((fields) => new Map(fields)),
     ),
   }));
-  fc.assert(fc.property(value, (given) => assertEquals(throughJson(given), given)), { numRuns: 300 });
+  await fc.assert(fc.property(value, (given) => assertEquals(throughJson(given), given)), { numRuns: 300 });
 });
 
 Deno.test("fromTagged refuses an unknown tag", () => {

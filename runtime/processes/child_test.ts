@@ -49,7 +49,7 @@ Deno.test("Child gives a process its task, and passes messages both ways", async
 Deno.test("Child writes only to a lock file that it was given", async () => {
   using folder = new Folder();
   folder.file("deno.json", "{}");
-  const module = folder.file("main.js", 'import "npm:acorn@8.19.0";');
+  const module = folder.file("main.js", 'import "npm:acorn@8.19.2";');
   const filesAfter = async (...flags: string[]) => {
     await using started = new Started({}, { module, flags });
     assertEquals((await started.child.ended).code, 0);

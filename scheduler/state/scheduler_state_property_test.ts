@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CACHED_GRAPH } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import {

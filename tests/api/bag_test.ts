@@ -1,7 +1,7 @@
 // Bags on the in-memory cluster: every operation against plain arrays, options, and failures.
 
 import { assert, assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Bag, from } from "../../bag.ts";
 import { type Client, closure, currentTask, FunctionSourceError, type ProgressReport } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
@@ -48,7 +48,7 @@ function test(name: string, run: (client: Client, cluster: TestCluster) => Promi
 function property(name: string, holds: (bag: Bag<Row>, rows: Row[], count: number) => Promise<void>): void {
   test(name, (client) =>
     fc.assert(
-      fc.asyncProperty(rowsOf(60), partitions, partitions, (rows, partitions, count) =>
+      fc.property(rowsOf(60), partitions, partitions, (rows, partitions, count) =>
         holds(from(client, rows, { partitions }), rows, count)),
       { numRuns: 12, seed: 93 },
     ));

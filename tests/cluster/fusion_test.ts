@@ -8,7 +8,7 @@ import {
   assertNotEquals,
   assertThrows,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Client, Config, currentTask, type Delayed, delayed, readOnly, TaskError } from "../../mod.ts";
 import { remoteModule, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
@@ -222,7 +222,7 @@ Deno.test("Fused chains of array operations give the same results as separate ta
   const choices = fc.array(fc.tuple(fc.nat(ARRAY_STEPS.length - 1), fc.nat(JOINS.length - 1)), {
     minLength: 3,
   });
-  const property = fc.asyncProperty(choices, async (chosen) => {
+  const property = fc.property(choices, async (chosen) => {
     let last = make(LENGTH) as Delayed<never>;
     for (const [step, join] of chosen) {
       last = delayed(ARRAY_STEPS[step] as never as (array: never) => never)(last);

@@ -108,7 +108,7 @@ Deno.test("Values of packages and modules are imported, unless workers would com
   );
   folder.file(
     "seeds.ts",
-    'import fc from "fast-check"; export const seed = () => fc.readConfigureGlobal().seed;',
+    'import * as fc from "fast-check"; export const seed = () => fc.readConfigureGlobal().seed;',
   );
   folder.file(
     "store.ts",

@@ -38,7 +38,7 @@ Deno.test("remoteModule accepts data: URLs and npm: packages", async () => {
     "data:text/javascript,export const twice = (x) => 2 * x;",
   );
   assertEquals(await client.submit(twice.twice, 4).result(), 8);
-  const acorn = remoteModule<{ isNewLine: (code: number) => boolean }>("npm:acorn@8.19.0");
+  const acorn = remoteModule<{ isNewLine: (code: number) => boolean }>("npm:acorn@8.19.2");
   assertEquals(await client.submit(acorn.isNewLine, 10).result(), true);
 });
 
@@ -303,11 +303,11 @@ Deno.test("remoteModule: workers import packages in the version of the program's
   const text = 'import { version } from "npm:acorn@^7";\nexport const found = () => version;\n';
   await Deno.writeTextFile(`${folder}/tasks.js`, text);
   // Not true, so that a worker that looks for itself finds another one.
-  await Deno.writeTextFile(`${folder}/deno.lock`, '{ "specifiers": { "npm:acorn@7": "8.19.0" } }');
+  await Deno.writeTextFile(`${folder}/deno.lock`, '{ "specifiers": { "npm:acorn@7": "8.19.2" } }');
   const tasks = remoteModule<{ found: () => string }>(`file://${folder}/tasks.js`, { upload: true });
   await Deno.remove(folder, { recursive: true }); // else Deno notes the range in the lock file of the tests
   await using cluster = await startCluster({ nWorkers: 1 });
-  assertEquals(await cluster.client.submit(tasks.found).result(), "8.19.0");
+  assertEquals(await cluster.client.submit(tasks.found).result(), "8.19.2");
 });
 
 Deno.test("remoteModule: workers reject an HTTP module that does not match the program's lock file", async () => {
@@ -497,7 +497,7 @@ Deno.test("remoteModule with upload: errors give the line in the source file", a
 
 Deno.test("remoteModule refuses to upload anything but a readable file", () => {
   const upload = (url: string) => () => remoteModule(url, { upload: true });
-  assertThrows(upload("npm:acorn@8.19.0"), TypeError, "it must be a file that this program can read");
+  assertThrows(upload("npm:acorn@8.19.2"), TypeError, "it must be a file that this program can read");
   assertThrows(upload("file:///nowhere/tasks.ts"), TypeError, "there is no such file");
 });
 

@@ -10,7 +10,7 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Client, type Delayed, delayed, type Future, LocalCluster, readOnly } from "../../mod.ts";
 import { gateSample } from "../../tools/common/commit_sample.ts";
 
@@ -199,7 +199,7 @@ Deno.test(`Tasks from nested scopes give the same results as local calls (seed $
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, silenceLogs: "error" });
   await using client = await cluster.connectClient();
   const failures: string[] = [];
-  for (const source of fc.sample(nestings, { seed: SEED, numRuns: RUNS })) {
+  for (const source of await fc.sample(nestings, { seed: SEED, numRuns: RUNS })) {
     const task = compile(source)() as () => unknown;
     const [expected, got] = [
       await task(),
@@ -220,7 +220,7 @@ for (const executor of ["threads", "processes"] as const) {
     });
     await using client = await cluster.connectClient();
     const failures: string[] = [];
-    for (const scenario of gateSample(fc.sample(scenarios, { seed: SEED, numRuns: RUNS }), 3)) {
+    for (const scenario of gateSample(await fc.sample(scenarios, { seed: SEED, numRuns: RUNS }), 3)) {
       const faults = await faultsOf(client, scenario);
       if (faults.length > 0) failures.push(`Wrong ${faults.join(", ")}: ${JSON.stringify(scenario)}`);
     }

@@ -1,7 +1,7 @@
 /** Python's reader of columns, by itself. Run by `deno task test interop`. */
 
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeMsgpack, encodePlain } from "../../protocol/msgpack/msgpack.ts";
 import { payloadForPython } from "../../protocol/values/python_payloads.ts";
 import { serializeValue } from "../../protocol/values/serialize.ts";
@@ -28,8 +28,11 @@ const { tree } = fc.letrec<{ tree: unknown }>((tie) => ({
 }));
 
 /** Tables that are too large for a worker to convert, and have more than one block. */
-function tables(): unknown[] {
-  const samples = fc.sample(fc.array(tree, { minLength: 1, maxLength: 4 }), { seed: SEED, numRuns: 40 });
+async function tables(): Promise<unknown[]> {
+  const samples = await fc.sample(fc.array(tree, { minLength: 1, maxLength: 4 }), {
+    seed: SEED,
+    numRuns: 40,
+  });
   const floats = [0.5, 1, -0, 0, NaN, Infinity, 2 ** 53 - 1, 2 ** 53, -(2 ** 31) - 1];
   const texts = ["", "é", "a😀", "line", "€"];
   return samples.map((some) =>
@@ -44,7 +47,7 @@ function tables(): unknown[] {
 
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
   Deno.test(`read_columns.py returns the same values as MessagePack, with the ${release} Dask`, async () => {
-    const pairs = tables().map((table) => {
+    const pairs = (await tables()).map((table) => {
       const payload = serializeValue(table);
       const [pickle] = payloadForPython(payload).frames;
       assert(payload.header["serializer"] === "javascript" && pickle !== undefined);

@@ -4,7 +4,7 @@
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fileURLToPath } from "node:url";
 import { from, type ParquetColumns, readCsv, readJson, readNdjson, readParquet } from "../../bag.ts";
 import { Client } from "../../mod.ts";
@@ -115,7 +115,7 @@ Deno.test(`DuckDB and pyarrow read what a Bag writes (seed ${SEED})`, async () =
   using folder = new Folder();
   await using client = await Client.connect(undefined, { nWorkers: 1 });
   const cases = [];
-  const sample = gateSample(fc.sample(outputs, { seed: SEED, numRuns: RUNS / 3 }), 3);
+  const sample = gateSample(await fc.sample(outputs, { seed: SEED, numRuns: RUNS / 3 }), 3);
   for (const [i, { kind, types, layout, rows: lists }] of sample.entries()) {
     const named = <T>(values: readonly T[]) =>
       Object.fromEntries(values.map((value, at) => [`c${at}`, value]));

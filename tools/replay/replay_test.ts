@@ -31,7 +31,7 @@ import {
   type SchedulerStateOptions,
 } from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** The stimuli that a state machine handled, and a dump of its state after every hundredth stimulus. */
 class Recording {
@@ -300,7 +300,7 @@ Deno.test("replay rejects a file that is not a recording, and names the line", a
   }
 });
 
-Deno.test("A recording preserves every value of a message exactly", () => {
+Deno.test("A recording preserves every value of a message exactly", async () => {
   const bytes = fc.uint8Array({ maxLength: 8 });
   const header = fc.dictionary(fc.string(), fc.oneof(fc.string(), fc.integer(), bytes));
   const special = fc.oneof(
@@ -326,7 +326,7 @@ Deno.test("A recording preserves every value of a message exactly", () => {
     list: fc.array(tie("any"), { maxLength: 4 }),
     map: fc.dictionary(name, tie("any"), { maxKeys: 4, noNullPrototype: false }),
   })).any;
-  fc.assert(
+  await fc.assert(
     fc.property(value, (one) => {
       const line = encodeEntry({ now: 1, stimuli: [one] as unknown as SchedulerStimulus[] });
       assert(!line.includes("\n"));

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { NO_GENERATION, TaskState } from "./task_state.ts";
@@ -58,9 +58,9 @@ Deno.test("TaskHeap keeps a task's position when its priority changes in the hea
   assertEquals(heap.peek()?.priority, [3]);
 });
 
-Deno.test("TaskHeap gives the same as sorting, whatever is added, popped and removed", () => {
+Deno.test("TaskHeap gives the same as sorting, whatever is added, popped and removed", async () => {
   const action = fc.tuple(fc.constantFrom("add", "add", "pop", "remove"), fc.nat(30));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 200, size: "max" }), (actions) => {
       const tasks = Array.from({ length: 31 }, (_, i) => task([i % 5], -i));
       const heap = new TaskHeap();

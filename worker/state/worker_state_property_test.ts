@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TRANSITION } from "../../runtime/machine/story.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
@@ -431,9 +431,9 @@ function rows(): string[] {
   return all.sort();
 }
 
-Deno.test("WorkerState exercises every row of its transition table, and no other transition", () => {
+Deno.test("WorkerState exercises every row of its transition table, and no other transition", async () => {
   const taken = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 3 }), steps, (nthreads, some) => {
       const shell = new Shell(nthreads);
       for (const act of some) act(shell);

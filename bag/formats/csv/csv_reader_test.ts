@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
 import { Folder, readRows, readSplits } from "../../../tests/support/files/files.ts";
@@ -82,7 +82,7 @@ Deno.test("readCsv converts fields exactly, or refuses them", async () => {
     await assertRejects(() => one("date", field), BadFileError);
   }
   const decimals = fc.tuple(fc.integer(), fc.nat(99_999)).map(([whole, part]) => `${whole}.${part}`);
-  const fields = fc.sample(fc.oneof(decimals, fc.double().map(String)), 3000);
+  const fields = await fc.sample(fc.oneof(decimals, fc.double().map(String)), { numRuns: 3000 });
   const rows = await read(`x,y\n${fields.map((field) => `${field},0\n`).join("")}`, {
     columns: { x: "number" },
   });
@@ -101,7 +101,7 @@ Deno.test("readCsv gives each row once, wherever blocks cut through quotes and n
   );
   const lineEnd = fc.constantFrom("\n", "\r\n");
   await fc.assert(
-    fc.asyncProperty(table, lineEnd, fc.integer({ min: 2, max: 40 }), async (records, lineEnd, blockSize) => {
+    fc.property(table, lineEnd, fc.integer({ min: 2, max: 40 }), async (records, lineEnd, blockSize) => {
       const names = ["a", "b", "c"].slice(0, records[0]?.length);
       const encode = (text: string, index: number) =>
         /^"|[,\r\n]/.test(text) || (index === 0 && text.trim() === "")
@@ -130,7 +130,7 @@ Deno.test("readCsv gives malformed text the same outcome in blocks as in one pie
     size: "max",
   });
   await fc.assert(
-    fc.asyncProperty(body, fc.integer({ min: 2, max: 12 }), async (body, blockSize) => {
+    fc.property(body, fc.integer({ min: 2, max: 12 }), async (body, blockSize) => {
       const path = folder.file("a.csv", `a,b\n${body}`);
       const outcome = (blockSize: number) =>
         readSplits("csv", path, { blockSize, badRows: "skip" })

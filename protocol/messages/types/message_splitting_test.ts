@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   CLIENT_STREAM,
   clientStreamParts,
@@ -186,8 +186,8 @@ Deno.test("clientStreamParts splits graphs in the order in which tasks run, func
   assertEquals(keysIn([second ?? {}])[0], `load${PART_SIZE / 2}`);
 });
 
-Deno.test("clientStreamParts puts no task before those that it refers to", () => {
-  fc.assert(
+Deno.test("clientStreamParts puts no task before those that it refers to", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(2000), fc.nat(2000)), { minLength: 1500, maxLength: 3000 }),
       (edges) => {

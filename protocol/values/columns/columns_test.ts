@@ -1,7 +1,7 @@
 /** Values in the columnar format round-trip; all others are left to plain data and clones. */
 
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { deepStrictEqual } from "node:assert";
 import { printedWithNatives } from "../../../tests/support/protocol/natives.ts";
 import { decodeColumns } from "./decode.ts";
@@ -61,9 +61,9 @@ const { tree } = fc.letrec<{ tree: unknown }>((tie) => ({
   ),
 }));
 
-Deno.test("encodeColumns writes trees so that decodeColumns returns the same", () => {
+Deno.test("encodeColumns writes trees so that decodeColumns returns the same", async () => {
   const count = fc.constantFrom(0, 1, 63, 64, 200, MISSES_FIRST + 1);
-  fc.assert(fc.property(fc.array(tree, { minLength: 1, maxLength: 5 }), count, (samples, count) => {
+  await fc.assert(fc.property(fc.array(tree, { minLength: 1, maxLength: 5 }), count, (samples, count) => {
     const list = many(count, (i) => structuredClone(samples[i % samples.length]));
     const body = encodeColumns({ list });
     fc.pre(body !== undefined);
@@ -71,9 +71,9 @@ Deno.test("encodeColumns writes trees so that decodeColumns returns the same", (
   }));
 });
 
-Deno.test("encodeColumns keeps each field exact, and writes the same bytes with and without a cached shape", () => {
+Deno.test("encodeColumns keeps each field exact, and writes the same bytes with and without a cached shape", async () => {
   let table = 0;
-  fc.assert(fc.property(fc.array(fc.tuple(leaf, leaf), { minLength: 1, maxLength: 3 }), (pairs) => {
+  await fc.assert(fc.property(fc.array(fc.tuple(leaf, leaf), { minLength: 1, maxLength: 3 }), (pairs) => {
     const first = `first${table++}`; // a shape that is not cached yet
     const make = () =>
       many(80, (i) => {
@@ -256,10 +256,10 @@ Deno.test("decodeColumns refuses what is damaged, or announces more than it has"
   }
 });
 
-Deno.test("decodeColumns throws only its own errors, whichever byte is changed", () => {
+Deno.test("decodeColumns throws only its own errors, whichever byte is changed", async () => {
   const body = encodeColumns([...rows(64), { at: new Date(0), tags: ["a", 1, null] }, many(64, () => "a")]);
   assert(body !== undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(body.length - 1), fc.nat(255), (at, byte) => {
       try {
         decodeColumns(body.with(at, byte));

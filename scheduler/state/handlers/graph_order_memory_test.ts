@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { GRAPH_SHAPES } from "../../../tests/support/scheduler/graph_shapes.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
@@ -28,8 +28,8 @@ function columns(size: number): GraphRowSpec[] {
   ];
 }
 
-Deno.test("orderRows puts each task after its dependencies", () => {
-  fc.assert(fc.property(GRAPH_SHAPES, (graph) => {
+Deno.test("orderRows puts each task after its dependencies", async () => {
+  await fc.assert(fc.property(GRAPH_SHAPES, (graph) => {
     const rows = rowsOf(graph);
     orderRows(rows);
     assertEquals(rows.map(({ order }) => order).sort((a, b) => a - b), rows.map((_, i) => i));

@@ -5,7 +5,7 @@ import { NO_DETAILS } from "./task_details.ts";
 import { HeldTasks, OrderedTaskSet, TaskQueue, WantedTasks } from "./task_collections.ts";
 import { runsBefore, TaskState } from "./task_state.ts";
 import { AssertionError } from "../../../internal/assert.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const group = new TaskGroups({}).ofName("value" as Key);
 const tasksOf = (count: number): TaskState[] =>
@@ -34,10 +34,10 @@ for (const Tasks of [WantedTasks, HeldTasks]) {
     assertEquals([tasks.size, tasks.has(first), [...tasks]], [0, false, []]);
   });
 
-  Deno.test(`${Tasks.name} of several owners share tasks as Sets do`, () => {
+  Deno.test(`${Tasks.name} of several owners share tasks as Sets do`, async () => {
     const tasks = tasksOf(100);
     const step = fc.tuple(fc.nat(2), fc.nat(tasks.length - 1));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 1000, size: "max" }), (steps) => {
         const owners = [0, 1, 2].map(() => ({ tasks: new Tasks(), model: new Set<TaskState>() }));
         for (const [owner, number] of steps) { // adds a task that is not there, and removes one that is
@@ -58,10 +58,10 @@ for (const Tasks of [WantedTasks, HeldTasks]) {
   });
 }
 
-Deno.test("OrderedTaskSet keeps its tasks in insertion order, as a Set does", () => {
+Deno.test("OrderedTaskSet keeps its tasks in insertion order, as a Set does", async () => {
   const tasks = tasksOf(300);
   const numbers = fc.array(fc.nat(tasks.length - 1), { maxLength: 1000, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, (steps) => {
       const [line, model] = [new OrderedTaskSet(), new Set<TaskState>()];
       for (const number of steps) { // adds a task that is not there, and removes one that is
@@ -108,11 +108,11 @@ function task(order: number, sequence: number): TaskState {
   return new TaskState(`${sequence}` as Key, null, null, group, [0, 0, order], sequence, NO_DETAILS);
 }
 
-Deno.test("TaskQueue gives the first task, whatever was pushed and removed in between", () => {
+Deno.test("TaskQueue gives the first task, whatever was pushed and removed in between", async () => {
   // A number adds a task with this priority; null removes the first task, a negative number another one.
   const step = fc.oneof(fc.constant(null), fc.integer({ min: -20, max: 5 }));
   const steps = fc.array(step, { maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.boolean(), (numbers, isRising) => {
       const queue = new TaskQueue();
       const model: TaskState[] = [];

@@ -30,7 +30,7 @@ const LIBRARIES = [
   "udsv",
   "uplot/script",
 ];
-const OF_STAND_INS = ["npm:js-yaml@4.1.0", "npm:@types/js-yaml@4.0.9"];
+const OF_STAND_INS = ["npm:js-yaml@4.4.2", "npm:@types/js-yaml@4.0.9"];
 
 /** Whether namespaces can be made here: that takes Linux, root and iproute2. */
 export const HAS_NAMESPACES: boolean = Deno.build.os === "linux" && Deno.uid() === 0 &&

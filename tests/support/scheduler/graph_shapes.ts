@@ -1,6 +1,6 @@
 /** Random shapes of graphs, for tests of their order. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** For each task, the numbers of the tasks before it whose results it takes. */
 export type GraphShape = readonly (readonly number[])[];

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Buffer } from "node:buffer";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
@@ -7,7 +7,7 @@ import { Copied, frameView, Packer, shared, transferList, unpackPayload } from "
 
 const SEED = 20260801;
 
-Deno.test("Packer and unpackPayload give back frames and headers", () => {
+Deno.test("Packer and unpackPayload give back frames and headers", async () => {
   const packer = new Packer(shared);
   const frames = fc.array(
     fc.oneof(
@@ -16,7 +16,7 @@ Deno.test("Packer and unpackPayload give back frames and headers", () => {
     ),
     { maxLength: 5 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frames, { maxLength: 5 }), (payloads) => {
       const rows = payloads.map((given, i) => {
         const row: (number | string)[] = [];

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MessageChannel } from "node:worker_threads";
 import { CHANNEL_BYTES, ThreadChannel } from "./thread_channel.ts";
 import type { ThreadCommand, ThreadReport } from "./messages.ts";
@@ -76,7 +76,7 @@ Deno.test("ThreadChannel keeps messages in order across shared memory and the po
     fc.constant("pause" as const),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(message, { minLength: 1, maxLength: 30 }), async (kinds) => {
+    fc.property(fc.array(message, { minLength: 1, maxLength: 30 }), async (kinds) => {
       await using line = makeLine();
       const expected = kinds.map((kind, i) => kind === "other" ? i : kind === "pause" ? null : `${i}`)
         .filter((item) => item !== null);

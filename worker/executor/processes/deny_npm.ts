@@ -15,9 +15,9 @@ import { mayUseNpm } from "../../../protocol/messages/types/sandbox.ts";
  * parser of clients, and the libraries for S3, Parquet and CSV.
  */
 const LIBRARIES: readonly { readonly name: string; readonly version: string; readonly module: string }[] = [
-  { name: "acorn", version: "8.19.0", module: "acorn.mjs" },
+  { name: "acorn", version: "8.19.2", module: "acorn.mjs" },
   { name: "aws4fetch", version: "1.0.20", module: "aws4fetch.esm.mjs" },
-  { name: "hyparquet", version: "1.35.0", module: "index.js" },
+  { name: "hyparquet", version: "1.35.6", module: "index.js" },
   { name: "hyparquet-writer", version: "0.17.0", module: "index.js" },
   { name: "udsv", version: "0.7.3", module: "uDSV.mjs" },
 ];
@@ -34,7 +34,7 @@ const FETCH_MS = 15_000;
  * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/design.md`). The real
  * `@std/yaml` has no dependencies.
  */
-const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
+const YAML_OF_STAND_IN = "npm:js-yaml@4.4.2";
 
 const STANDARD_MODULES = ["@std/cli/parse-args", "@std/streams/text-line-stream", "@std/yaml/parse"];
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { serializeValue } from "../../../protocol/values/serialize.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { Packer } from "../channel/batch_format.ts";
@@ -55,7 +55,7 @@ Deno.test("IpcReader reads a message back, however the stream is chunked", async
     { maxLength: 4 },
   );
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.record({ kind: fc.nat(9), text: fc.string(), buffers }), { maxLength: 4 }),
       fc.array(fc.integer({ min: 1, max: 100_000 }), { minLength: 1, maxLength: 5 }),
       async (given, sizes) => {

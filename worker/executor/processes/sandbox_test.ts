@@ -231,10 +231,10 @@ Deno.test("ProcessExecutor gives packages of npm to tasks that may have them, an
   const warnings = () => log.lines.filter((line) => line.includes("can read every file")).length;
   const npm = { import: ["registry.npmjs.org"] };
   await using free = await Harness.startProcesses({ permissions: { ...npm, read: true } });
-  assertEquals([await free.run(load, ["npm:acorn@8.19.0"]), warnings()], ["8.19.0", 0]);
+  assertEquals([await free.run(load, ["npm:acorn@8.19.2"]), warnings()], ["8.19.2", 0]);
   // What tasks inherit from a worker that may read only some folders.
   await using limited = await Harness.startProcesses({ permissions: npm });
-  assertEquals([await limited.run(load, ["npm:acorn@8.19.0"]), warnings()], ["8.19.0", 1]);
+  assertEquals([await limited.run(load, ["npm:acorn@8.19.2"]), warnings()], ["8.19.2", 1]);
 });
 
 Deno.test("ProcessExecutor lets tasks without npm import a checkout by the name of the package", async () => {

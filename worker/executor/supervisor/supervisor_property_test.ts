@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import { setLogLevel } from "../../../runtime/config/logging.ts";
@@ -121,7 +121,7 @@ async function run(given: Scenario): Promise<void> {
 Deno.test("Supervisor ends each task once, blames no innocent one, and repeats none without cause", async () => {
   setLogLevel("distributed", "critical");
   try {
-    await fc.assert(fc.asyncProperty(scenario, run), { numRuns: 1000 });
+    await fc.assert(fc.property(scenario, run), { numRuns: 1000 });
   } finally {
     setLogLevel("distributed", "info");
   }

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JournalFixture } from "../../../../tests/support/journal/journal_fixture.ts";
 import { testProperty } from "../../../../tests/support/properties.ts";
 import { A, ALICE, B, BOB } from "../../../../tests/support/scheduler/scheduler_fixture.ts";

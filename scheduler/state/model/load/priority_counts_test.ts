@@ -1,10 +1,10 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "../../../../internal/assert.ts";
 import { PriorityCounts } from "./priority_counts.ts";
 
-Deno.test("PriorityCounts counts as a list of the tasks would", () => {
-  fc.assert(
+Deno.test("PriorityCounts counts as a list of the tasks would", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: -3, max: 3 }), fc.boolean()), { size: "medium" }),
       (steps) => {
