@@ -6,7 +6,6 @@
  * kept for the life of the process, and is handed to the threads and processes that would read the same path.
  */
 
-import { fromBase64, toBase64, toHex } from "./bytes.ts";
 import { files } from "./files.ts";
 
 /** The contents of pipes in base64, by path. They may be private keys. */
@@ -60,12 +59,12 @@ export function isKnownPipe(path: string): boolean {
 /** Returns the contents of those `paths` that are pipes and were read, for {@linkcode adoptPipes}. */
 export function pipeContents(paths: readonly string[]): PipeContents {
   const wanted = pipes.entries().filter(([path]) => paths.includes(path));
-  return Object.fromEntries(wanted.map(([path, bytes]) => [path, toBase64(bytes)]));
+  return Object.fromEntries(wanted.map(([path, bytes]) => [path, bytes.toBase64()]));
 }
 
 /** Takes over the pipes that another thread or process has read. */
 export function adoptPipes(contents: PipeContents): void {
-  for (const [path, content] of Object.entries(contents)) keep(path, fromBase64(content));
+  for (const [path, content] of Object.entries(contents)) keep(path, Uint8Array.fromBase64(content));
 }
 
 /**
@@ -75,7 +74,7 @@ export function adoptPipes(contents: PipeContents): void {
  * @throws {TypeError} If the text begins with a NUL, as other files in UTF-16 or UTF-32 do.
  */
 export function decodeTextFile(bytes: Uint8Array): string {
-  const mark = toHex(bytes.subarray(0, 2));
+  const mark = bytes.subarray(0, 2).toHex();
   const text = new TextDecoder({ fffe: "utf-16le", feff: "utf-16be" }[mark]).decode(bytes);
   if (!text.slice(0, 2).includes("\0")) return text;
   throw new TypeError("it is binary, UTF-32, or UTF-16 without a byte order mark; save it as UTF-8");

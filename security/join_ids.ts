@@ -6,7 +6,6 @@
  * this issuer may sign, whatever other names they have.
  */
 
-import { fromBase64, toBase64, toHex } from "../internal/bytes.ts";
 import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
 import { type Certificate, nameText, parseCertificate } from "./x509/certificate.ts";
 
@@ -58,7 +57,7 @@ export function newWorkerId(tokenId: string): string {
 }
 
 function randomPart(): string {
-  return toHex(crypto.getRandomValues(new Uint8Array(6)));
+  return crypto.getRandomValues(new Uint8Array(6)).toHex();
 }
 
 /** Returns the alternative names that give a certificate an id. */
@@ -71,14 +70,14 @@ export function joinUris(kind: JoinCertificateKind, id: string, allowSubmit: boo
  * server's own certificate, so without the copy it could not validate a joined worker's path.
  */
 export function issuerCopyUri(issuer: Certificate): string {
-  return SIGNED_BY + toBase64(issuer.raw);
+  return SIGNED_BY + issuer.raw.toBase64();
 }
 
 /** Returns the copy of its issuer that a certificate has, if any. Both are DER, and not validated. */
 export function issuerCopyIn(leaf: Uint8Array): Uint8Array | undefined {
   try {
     const uri = parseCertificate(leaf).extensions.uris.find((one) => one.startsWith(SIGNED_BY));
-    return uri === undefined ? undefined : fromBase64(uri.slice(SIGNED_BY.length));
+    return uri === undefined ? undefined : Uint8Array.fromBase64(uri.slice(SIGNED_BY.length));
   } catch {
     return undefined; // the peer is refused later, with the reason
   }

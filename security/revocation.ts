@@ -5,7 +5,6 @@
 
 import { createHash } from "node:crypto";
 import { getLogger } from "../runtime/config/logging.ts";
-import { toBase64 } from "../internal/bytes.ts";
 import { messageOf } from "../internal/errors.ts";
 import { described } from "../internal/options/described.ts";
 import type { JoinedPeer } from "../protocol/messages/types/access_grant.ts";
@@ -132,7 +131,7 @@ function scopeOf({ value }: Extension): string {
     const unsupported = UNSUPPORTED_SCOPES[fields.next().tag];
     if (unsupported !== undefined) throw new SyntaxError(`X.509 CRL: the list ${unsupported}`);
   }
-  return toBase64(value);
+  return value.toBase64();
 }
 
 /** Rejects unknown critical extensions, such as the one that marks a delta CRL. */

@@ -17,7 +17,7 @@ import { root } from "../../tools/common/package.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
-const NODE_PACKAGES = ["node@24.24.0", "piscina@5.4.0"];
+const NODE_PACKAGES = ["node@26.15.1", "piscina@5.4.0"];
 const NODE_FOLDER = `${cacheFolder()}/dask-distributed/jobs`;
 const NODE = `${NODE_FOLDER}/node_modules/node/bin/node`;
 const THREADS = navigator.hardwareConcurrency;

@@ -5,7 +5,6 @@
  */
 
 import { isIP } from "node:net";
-import { toHex } from "../../internal/bytes.ts";
 import type { NameAttributes } from "../../security/material/certificate_authority.ts";
 import type { Certificate } from "../../security/x509/certificate.ts";
 import { IP_ADDRESS } from "../../security/x509/general_names.ts";
@@ -39,7 +38,7 @@ export function namesOf({ subject, extensions: { names, dnsNames, uris } }: Cert
     tag === IP_ADDRESS && [4, 16].includes(content.length)
   )
     .map(({ content }) =>
-      content.length === 4 ? content.join(".") : toHex(content).replaceAll(/(.{4})(?=.)/g, "$1:")
+      content.length === 4 ? content.join(".") : content.toHex().replaceAll(/(.{4})(?=.)/g, "$1:")
     );
   const isWritable = subject.every(([type]) => ["O", "OU", "CN"].includes(type)) &&
     dnsNames.length + ipAddresses.length + uris.length === names.length;

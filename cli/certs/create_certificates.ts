@@ -5,7 +5,6 @@
 
 import { isIP } from "node:net";
 import { addressHostPort, DEFAULT_PORT } from "../../comm/core/address.ts";
-import { toHex } from "../../internal/bytes.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { needsDeno } from "../../internal/js_runtime_compat.ts";
 import { shellWord } from "../../internal/shell_word.ts";
@@ -186,7 +185,7 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
     "dask";
 
   // Add a random id to the CA's name, so that a new CA can be told apart from an old one.
-  const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
+  const id = crypto.getRandomValues(new Uint8Array(3)).toHex();
   const authority = await CertificateAuthority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
   const files = filesOf("ca", { cert: authority.cert, key: await authority.key() });
   const credentials = {} as Record<Role, Credentials>;

@@ -10,8 +10,6 @@
  * Journals store keys in their canonical form, so it must not change.
  */
 
-import { fromHex, toHex } from "../../internal/bytes.ts";
-
 /** The character that begins the canonical form of a key that is not a string. */
 export const MARK = "\u0001";
 /** Character code of {@linkcode MARK}. */
@@ -81,7 +79,7 @@ function jsonOf(raw: unknown, depth: number, room: number): string | undefined {
     case "number":
       return jsonOfNumber(raw);
     case "object":
-      if (raw instanceof Uint8Array) return raw.length > room ? undefined : `{"bytes":"${toHex(raw)}"}`;
+      if (raw instanceof Uint8Array) return raw.length > room ? undefined : `{"bytes":"${raw.toHex()}"}`;
       return Array.isArray(raw) && depth < DEPTH_MAX ? jsonOfTuple(raw, depth + 1, room) : undefined;
     default:
       return undefined;
@@ -124,7 +122,7 @@ function revive(value: unknown): unknown {
   const { int, float, bytes } = value as Partial<Record<"int" | "float" | "bytes", string>>;
   if (int !== undefined) return bigOrFloat(BigInt(int));
   if (float !== undefined) return Number(float);
-  return fromHex(bytes as string); // throws if `bytes` is missing too
+  return Uint8Array.fromHex(bytes as string); // throws if `bytes` is missing too
 }
 
 /**
@@ -176,5 +174,5 @@ function representation(raw: unknown): string {
     const quote = raw.includes("'") && !raw.includes('"') ? '"' : "'";
     return quote + raw.replace(quote === "'" ? /[\\']/g : /\\/g, "\\$&") + quote;
   }
-  return raw instanceof Uint8Array ? `b'${toHex(raw)}'` : String(raw);
+  return raw instanceof Uint8Array ? `b'${raw.toHex()}'` : String(raw);
 }

@@ -12,7 +12,6 @@
  * | anything else | {@linkcode PyObject} |
  */
 
-import { toHex } from "../../internal/bytes.ts";
 import { readShortAscii } from "../msgpack/utf8.ts";
 import { decodePythonString } from "./strings.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
@@ -416,7 +415,7 @@ class PickleReader {
       for (let i = count - 2; i >= 0; i--) number = number * 0x100 + this.#view.getUint8(at + i);
       return number;
     }
-    const value = BigInt.asIntN(8 * count, BigInt(`0x${toHex(this.#binary(count).toReversed())}`));
+    const value = BigInt.asIntN(8 * count, BigInt(`0x${this.#binary(count).toReversed().toHex()}`));
     const number = Number(value);
     return Number.isSafeInteger(number) ? number : value;
   }

@@ -5,7 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { asBuffer, concatenate, fromHex, hasSameBytes, toHex } from "../../internal/bytes.ts";
+import { asBuffer, concatenate, hasSameBytes } from "../../internal/bytes.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { decodeTextFile } from "../../internal/user_files.ts";
 import { allowsSubmit, idIn, joinIdKind, joinUris, newJoinId } from "../join_ids.ts";
@@ -104,7 +104,7 @@ export function encodeToken({ address, schedulerIdentity, key, cert, ca }: JoinT
   const body = der(
     Tag.sequence,
     der(Tag.utf8String, new TextEncoder().encode(address)),
-    der(Tag.octetString, fromHex(schedulerIdentity)),
+    der(Tag.octetString, Uint8Array.fromHex(schedulerIdentity)),
     ...[key, cert, ca].flatMap((text) => readPem(text).map(({ content }) => content)),
   );
   return PREFIX + asBuffer(concatenate([body, checksumOf(body)])).toString("base64url");
@@ -126,7 +126,7 @@ export function decodeToken(input: string | Uint8Array, label: string = "The tok
     const text = typeof input === "string" ? input : decodeTextFile(input);
     const parts = new DerReader(bodyOf(text)).enter(Tag.sequence);
     const address = new TextDecoder().decode(parts.next(Tag.utf8String).content);
-    const schedulerIdentity = toHex(parts.next(Tag.octetString).content);
+    const schedulerIdentity = parts.next(Tag.octetString).content.toHex();
     const next = (kind: string) => pem(kind, parts.next(Tag.sequence).whole);
     const [key, cert] = [next("PRIVATE KEY"), next("CERTIFICATE")];
     let ca = next("CERTIFICATE");

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { hasSameBytes, toHex } from "../../internal/bytes.ts";
+import { hasSameBytes } from "../../internal/bytes.ts";
 import { printable } from "../../internal/escape_for_display.ts";
 import { DerReader, oidText, Tag } from "./der.ts";
 import { type Extensions, readExtensions } from "./extensions.ts";
@@ -81,7 +81,7 @@ export function parseCertificate(source: Uint8Array | string): Certificate {
 
 /** A serial number as `openssl x509 -serial` prints it, without leading zeros. */
 export function serialText(content: Uint8Array): string {
-  return toHex(content).toUpperCase().replace(/^0+(?=.)/, "");
+  return content.toHex().toUpperCase().replace(/^0+(?=.)/, "");
 }
 
 /** Formats a distinguished name as in RFC 4514, last attribute first: `CN=worker-1,O=acme`. */

@@ -7,7 +7,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { toHex } from "../../internal/bytes.ts";
 import type { Certificate } from "./certificate.ts";
 
 /**
@@ -15,7 +14,7 @@ import type { Certificate } from "./certificate.ts";
  * names and the same key.
  */
 export function identityOf({ subject, extensions: { names }, publicKey }: Certificate): string {
-  const alternative = names.map(({ tag, content }) => `${tag} ${toHex(content)}`).sort();
+  const alternative = names.map(({ tag, content }) => `${tag} ${content.toHex()}`).sort();
   const hash = createHash("sha256");
   if (subject.length + alternative.length === 0) hash.update(publicKey);
   else hash.update(JSON.stringify([subject, alternative]));

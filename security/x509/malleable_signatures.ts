@@ -4,7 +4,6 @@
  * were revoked, the owner could use the other. No other trusted algorithm has this property.
  */
 
-import { fromHex, toHex } from "../../internal/bytes.ts";
 import { der, derBitString, derInteger, DerReader, oidText, Tag } from "./der.ts";
 import { type Certificate, fingerprint256, hexOf } from "./certificate.ts";
 
@@ -54,10 +53,10 @@ export function twins(certificate: Uint8Array): Uint8Array[] {
     if (!oidText(new DerReader(algorithm.content).next(Tag.oid).content).startsWith(ECDSA)) return [];
     const numbers = new DerReader(outer.next(Tag.bitString).content.subarray(1)).enter(Tag.sequence);
     const r = numbers.next(Tag.integer).whole;
-    const s = BigInt(`0x${toHex(numbers.next(Tag.integer).content)}`);
+    const s = BigInt(`0x${numbers.next(Tag.integer).content.toHex()}`);
     return ORDERS.filter((order) => s < order).map((order) => {
       const hex = (order - s).toString(16);
-      const other = derInteger(fromHex(hex.padStart(hex.length + hex.length % 2, "0")));
+      const other = derInteger(Uint8Array.fromHex(hex.padStart(hex.length + hex.length % 2, "0")));
       return der(Tag.sequence, body, algorithm.whole, derBitString(0, der(Tag.sequence, r, other)));
     });
   } catch (error) {

@@ -8,8 +8,6 @@
  * follows.
  */
 
-import { fromBase64, toBase64 } from "../../internal/bytes.ts";
-
 /** One block of a PEM text. */
 export interface PemBlock {
   /** Label, such as `CERTIFICATE`. */
@@ -91,7 +89,7 @@ function decoded(text: string): Content {
   if (base64 === "") return bad("is empty");
   if (!/^[A-Za-z0-9+/]+={0,2}$/.test(base64)) return bad("has characters in it that are not base64");
   if (base64.length % 4 !== 0) return bad("is cut off: its base64 is incomplete");
-  return { content: fromBase64(base64), isEncrypted: false };
+  return { content: Uint8Array.fromBase64(base64), isEncrypted: false };
 }
 
 function bad(fault: string): Content {
@@ -100,6 +98,6 @@ function bad(fault: string): Content {
 
 /** Returns the PEM text of `content`, with a newline at its end. */
 export function pem(kind: string, content: Uint8Array): string {
-  const lines = toBase64(content).match(/.{1,64}/g) ?? [];
+  const lines = content.toBase64().match(/.{1,64}/g) ?? [];
   return `${BEGIN}${kind}${DASHES}\n${lines.join("\n")}\n${END}${kind}${DASHES}\n`;
 }

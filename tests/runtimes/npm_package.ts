@@ -155,7 +155,7 @@ Deno.test("The dask command of the npm package starts a cluster with a sandbox, 
 });
 
 Deno.test("The types of the npm package pass tsc --strict, and a wrong argument gets a short error", async () => {
-  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", "@types/node@24.10.1");
+  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", "@types/node@26.6.13");
   const file = `${fromGit}/typed.ts`;
   const entries = Object.keys((await readManifest()).exports).map((name) =>
     `@dask/distributed${name.slice(1)}`

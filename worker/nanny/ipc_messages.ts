@@ -1,6 +1,5 @@
 /** The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`. */
 
-import { fromBase64, toBase64 } from "../../internal/bytes.ts";
 import { type ClusterTrust, TRUST_COMMANDS } from "../../protocol/messages/requests/joining.ts";
 import type { WorkerIdentity } from "../join/identity.ts";
 import type { PipeContents } from "../../internal/user_files.ts";
@@ -27,12 +26,12 @@ export type TrustAsJson = Omit<ClusterTrust, "crls"> & { readonly crls?: readonl
 
 /** Prepares `trust` for a message. */
 export function trustToJson({ crls, ...rest }: ClusterTrust): TrustAsJson {
-  return { ...rest, ...crls && { crls: crls.map((list) => toBase64(list)) } };
+  return { ...rest, ...crls && { crls: crls.map((list) => list.toBase64()) } };
 }
 
 /** Reverses {@linkcode trustToJson}. Throws if the value is malformed. */
 export function trustFromJson({ crls, ...rest }: TrustAsJson): ClusterTrust {
-  const trust = { ...rest, ...crls && { crls: crls.map((list) => fromBase64(list)) } };
+  const trust = { ...rest, ...crls && { crls: crls.map((list) => Uint8Array.fromBase64(list)) } };
   return TRUST_COMMANDS["trust-changed"].parse({ op: "trust-changed", trust }).trust;
 }
 

@@ -4,7 +4,6 @@
  * encoded as plain data or in the columnar format.
  */
 
-import { fromBase64, toBase64 } from "../../../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../msgpack/msgpack.ts";
 
 /** A step of a fused task, which takes the result of the previous step. */
@@ -22,12 +21,12 @@ export type FusedStep = readonly [
 /** Encodes steps as a string. */
 export function encodeSteps(steps: readonly FusedStep[]): string {
   // The empty string means nothing, but it is hashed into keys under which caches have stored results.
-  return toBase64(encodeMsgpack([steps, ""]));
+  return encodeMsgpack([steps, ""]).toBase64();
 }
 
 /** Decodes the output of {@linkcode encodeSteps}. Throws a `TypeError` for any other argument. */
 export function decodeSteps(argument: unknown): readonly FusedStep[] {
-  const fields = typeof argument === "string" ? decodeMsgpack(fromBase64(argument)) : undefined;
+  const fields = typeof argument === "string" ? decodeMsgpack(Uint8Array.fromBase64(argument)) : undefined;
   const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;
   if (Array.isArray(steps) && steps.every(isStep)) return steps;
   throw new TypeError("Cannot run a fused task: its second argument is not a list of steps");

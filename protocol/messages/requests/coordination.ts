@@ -5,7 +5,6 @@
  * Unless marked otherwise, all of them exist in Dask.
  */
 
-import { toHex } from "../../../internal/bytes.ts";
 import {
   type Address,
   checkArray,
@@ -164,7 +163,7 @@ function flushed(message: RawMessage): Flushed {
 /** Returns the field `uid`, which identifies a flush of a client's stream, as a string. */
 function checkToken(message: RawMessage): string {
   const { uid } = message as { readonly uid?: unknown };
-  if (uid instanceof Uint8Array && uid.byteLength <= 64) return toHex(uid);
+  if (uid instanceof Uint8Array && uid.byteLength <= 64) return uid.toHex();
   return isName(uid) ? uid : refuse(message, "uid", "a short id");
 }
 

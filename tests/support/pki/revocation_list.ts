@@ -1,6 +1,5 @@
 /** Makes revocation lists. */
 
-import { fromHex } from "../../../internal/bytes.ts";
 import { der, derInteger, Tag } from "../../../security/x509/der.ts";
 import {
   derName,
@@ -29,7 +28,7 @@ export async function makeRevocationList(content: RevocationListContent): Promis
   const entries = content.serials.map((serial) =>
     der(
       Tag.sequence,
-      derInteger(fromHex(serial.padStart(serial.length + serial.length % 2, "0"))),
+      derInteger(Uint8Array.fromHex(serial.padStart(serial.length + serial.length % 2, "0"))),
       derTime(content.thisUpdate),
     )
   );

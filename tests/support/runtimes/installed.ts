@@ -5,8 +5,8 @@ import { cacheFolder } from "../../../tools/setup/cache_folder.ts";
 import { run } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../servers/npm_registry.ts";
 
-/** The oldest Node that has all that this package uses, and a Bun that does; from npm. */
-const RUNTIMES = ["node@24.24.0", "bun@1.3.14"] as const;
+/** A release of the oldest supported major version of Node, and of Bun; from npm. */
+const RUNTIMES = ["node@26.15.1", "bun@1.3.14"] as const;
 
 /** What `npx jsr add @dask/distributed` asks its package manager for. */
 const PACKAGE = "@dask/distributed@npm:@jsr/dask__distributed";
@@ -49,7 +49,7 @@ export async function installAll(): Promise<AllInstalled> {
     { name: "Node", program: node, folder: await empty("node") },
     { name: "Bun", program: bun, folder: await empty("bun") },
   ] as const;
-  await mustRun(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@24.19.5");
+  await mustRun(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@26.6.13");
   // Bun's own cache would keep an earlier build with the same version.
   await mustRun(all[1].folder, bun, "add", `--cache-dir=${folder}/cache`, PACKAGE);
   return { all, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
