@@ -11,10 +11,21 @@ from distributed import Client, Worker
 ARRAY = np.arange(200_000.0)
 
 
+class RefusingWorker(Worker):
+    """Fails requests for its data once `refuses` is set."""
+
+    refuses = False
+
+    async def get_data(self, comm, keys, who=None, serializers=None):
+        if self.refuses:
+            raise RuntimeError("refused")
+        return await super().get_data(comm, keys, who, serializers)
+
+
 async def main(address: str) -> None:
     async with AsyncExitStack() as stack:
         options = dict(nthreads=1, dashboard_address=None, memory_limit=0)
-        workers = [await stack.enter_async_context(Worker(address, **options)) for _ in range(12)]
+        workers = [await stack.enter_async_context(RefusingWorker(address, **options)) for _ in range(12)]
         client = await stack.enter_async_context(Client(address, asynchronous=True))
 
         def served() -> int:
@@ -38,8 +49,7 @@ async def main(address: str) -> None:
             "some": await scatter(ARRAY, 10),
             "named": await scatter({("x", 0): ARRAY, "y": ARRAY}),
         }
-        for worker in workers:
-            worker.handlers["get_data"] = lambda **_: 1 / 0
+        RefusingWorker.refuses = True
         found["refused"] = await scatter(ARRAY)
     print(json.dumps(found))
 

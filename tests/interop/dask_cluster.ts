@@ -114,6 +114,15 @@ Deno.test("a Python program runs JavaScript functions on Dask's own scheduler, w
   });
 });
 
+Deno.test("Python's Client.run skips a TypeScript worker that joins Dask's scheduler after its first use", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _scheduler = scheduler;
+  await using _python = await startDaskWorker(address);
+  assertEquals(await printedBy("run_on_workers.py", pythonProgram(), address), { run: [1] });
+  await using _typescript = await Worker.start(address, { nthreads: 1 });
+  assertEquals(await printedBy("run_on_workers.py", pythonProgram(), address), { run: [1] });
+});
+
 Deno.test("with Dask 2025.4, programs in both languages call TypeScript functions", async () => {
   const oldest = pythonProgram("DASK_PYTHON_OLDEST");
   const [cluster, address] = await DaskCluster.start(undefined, oldest);

@@ -96,6 +96,7 @@ def count_answers(dask_worker):
         return reply
 
     dask_worker.handlers["run"] = counting
+    dask_worker._get_handler_cache.clear()
 
 
 def large(client):
@@ -119,7 +120,7 @@ def large(client):
         client.submit(lambda a, b: [a[1], b[1]], values, alike).result() == [1, 0],
         client.submit(bytes.upper, b"a" * 100_000).result() == b"A" * 100_000,
     ]
-    return {"large": found, "not_sent_back": sent < 100_000}
+    return {"large": found, "not_sent_back": 0 < sent < 100_000}
 
 
 class Model:

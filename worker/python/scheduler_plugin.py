@@ -177,6 +177,7 @@ class DenoWorkers(SchedulerPlugin):
         distributed.scheduler._materialize_graph = keeping_deno_tasks(distributed.scheduler._materialize_graph)
         scheduler.decide_worker_non_rootish = own_decide_other
         scheduler.broadcast = scheduler.handlers["broadcast"] = own_broadcast
+        getattr(scheduler, "_get_handler_cache", {}).clear()  # since Dask 2027.1, it hides a replaced handler
         scheduler.valid_workers = own_valid_workers
         scheduler.check_idle_saturated = own_check_idle_saturated
         scheduler.decide_worker_rootish_queuing_disabled = own_decide_root
