@@ -27,6 +27,9 @@ const NPM_MODULES: Readonly<Record<string, string>> = {
 /** The declarations of the bundled packages that the package's own declarations import. */
 const NPM_DECLARATIONS: Readonly<Record<string, string>> = { "acorn": "dist/acorn.d.mts" };
 
+/** The declarations use `Disposable`, which a project's own `lib` may lack. JSR bans this line in sources. */
+const REFERENCES = '/// <reference lib="esnext.disposable" />\n';
+
 /** Returns the files of `dist/` by their paths. */
 async function distFiles(): Promise<Map<string, string>> {
   const packages = await checkoutPackages();
@@ -65,7 +68,9 @@ async function distFiles(): Promise<Map<string, string>> {
     }
     // Declarations that no public type needs are left out. They may name packages that are not bundled.
     for (const path of reachable(entries, declarations)) {
-      dist.set(folder + path.replace(/\.ts$/, ".d.ts"), rewritten(folder + path, textOf(declarations, path)));
+      const types = rewritten(folder + path, textOf(declarations, path));
+      const references = entries.includes(`./${path}`) ? REFERENCES : "";
+      dist.set(folder + path.replace(/\.ts$/, ".d.ts"), references + types);
     }
   };
   /** Copies a module of an npm package, and those that it imports. */
