@@ -7,7 +7,7 @@
  */
 
 import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
-import { type Certificate, nameText, parseCertificate } from "./x509/certificate.ts";
+import { type Certificate, nameText } from "./x509/certificate.ts";
 
 /** What a certificate with an id is for. */
 export type JoinCertificateKind = JoinedPeer["kind"] | "worker-issuer" | "token-issuer";
@@ -25,8 +25,6 @@ const ID = /^(?:(token|issuer)|(worker)-[0-9a-f]{12})-[0-9a-f]{12}$/;
 const PREFIX = "urn:dask:";
 /** The URI of a token or worker whose tasks may act as clients. */
 const ALLOW_SUBMIT = `${PREFIX}allow-submit`;
-/** The start of a URI that holds a copy of the issuer's certificate. */
-const SIGNED_BY = `${PREFIX}signed-by:`;
 
 /** The rights of each kind of peer. They apply with and without authorization rules. */
 export const JOINED_GRANTS: Readonly<Record<JoinedPeer["kind"], Grant>> = {
@@ -63,24 +61,6 @@ function randomPart(): string {
 /** Returns the alternative names that give a certificate an id. */
 export function joinUris(kind: JoinCertificateKind, id: string, allowSubmit: boolean = false): string[] {
   return [`${PREFIX}${kind}:${id}`, ...allowSubmit ? [ALLOW_SUBMIT] : []];
-}
-
-/**
- * Returns an alternative name that holds a copy of the certificate `issuer`. Bun shows a client only the
- * server's own certificate, so without the copy it could not validate a joined worker's path.
- */
-export function issuerCopyUri(issuer: Certificate): string {
-  return SIGNED_BY + issuer.raw.toBase64();
-}
-
-/** Returns the copy of its issuer that a certificate has, if any. Both are DER, and not validated. */
-export function issuerCopyIn(leaf: Uint8Array): Uint8Array | undefined {
-  try {
-    const uri = parseCertificate(leaf).extensions.uris.find((one) => one.startsWith(SIGNED_BY));
-    return uri === undefined ? undefined : Uint8Array.fromBase64(uri.slice(SIGNED_BY.length));
-  } catch {
-    return undefined; // the peer is refused later, with the reason
-  }
 }
 
 /** Returns the id that a certificate claims to have as a `kind`; undefined if it has none. */

@@ -12,7 +12,7 @@ import { grantText, joinedIdentity } from "../../protocol/messages/types/access_
 import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";
-import { peerChain, type PresentedCertificates, withIntermediatesHint } from "../x509/peer_chain.ts";
+import { peerChain, type PresentedCertificates } from "../x509/peer_chain.ts";
 import { derFault } from "../x509/strict_der.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
 import { isReadable } from "../x509/webpki.ts";
@@ -56,7 +56,7 @@ export function admit(
     const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
     throw policyRefusal(
       peer,
-      why === undefined ? verdict.reason : `its ${withIntermediatesHint(why, shown)}`,
+      why === undefined ? verdict.reason : `its ${why}`,
       {
         kind: verdict.kind,
       },

@@ -14,18 +14,6 @@ export interface PresentedCertificates {
    * certificate whose subject is not the issuer of the previous one.
    */
   readonly linked: unknown;
-  /** Whether the TLS layer provided only the leaf, so that the intermediates in `sent` are a guess. */
-  readonly isGuess?: boolean;
-}
-
-/**
- * Appends a hint to a refusal for a missing intermediate, if this runtime cannot see the peer's
- * intermediates.
- */
-export function withIntermediatesHint(why: string, { isGuess = false }: PresentedCertificates): string {
-  if (!isGuess || !why.includes("not sent along")) return why;
-  return `${why} (this runtime does not expose the peer's intermediate CAs: they must be in the file ` +
-    "of your own certificate)";
 }
 
 /** Returns the number of bytes of a peer's certificates; 0 if the TLS layer has no list of them. */

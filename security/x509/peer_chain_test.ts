@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { OddCa } from "../../tests/support/pki/odd_certificates.ts";
-import { peerChain, presentedBytes, withIntermediatesHint } from "./peer_chain.ts";
+import { peerChain, presentedBytes } from "./peer_chain.ts";
 
 const ca = await OddCa.make("ca");
 const certificates = await Promise.all(
@@ -47,16 +47,4 @@ Deno.test("presentedBytes counts all certificates that were sent", () => {
   const sent = [new Uint8Array(3), new Uint8Array(4)];
   assertEquals(presentedBytes({ sent, linked: undefined }), 7);
   assertEquals(presentedBytes({ sent: undefined, linked: linked(sent) }), 0);
-});
-
-Deno.test("withIntermediatesHint adds its hint only to a missing intermediate in a guessed chain", () => {
-  const [missing, expired] = ["its CA was not sent along", "it has expired"];
-  const shown = { sent: undefined, linked: undefined };
-  assertEquals(withIntermediatesHint(missing, shown), missing);
-  assertEquals(withIntermediatesHint(expired, { ...shown, isGuess: true }), expired);
-  const doubted = withIntermediatesHint(missing, { ...shown, isGuess: true });
-  assertEquals(
-    doubted.startsWith(`${missing} (this runtime does not expose the peer's intermediate CAs`),
-    true,
-  );
 });

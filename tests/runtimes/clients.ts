@@ -227,7 +227,7 @@ Deno.test("A client works in a CommonJS bundle, which has no import.meta", async
 Deno.test("On Node, a client without permission to start threads works without one", async () => {
   await using stack = new AsyncDisposableStack();
   const [address] = await cluster(stack, false);
-  const flags = ["--permission", "--allow-fs-read=*"];
+  const flags = ["--permission", "--allow-net", "--allow-fs-read=*"];
   const { stdout, stderr } = await onNode("permission.mjs", OUTLASTS_A_SECOND, flags, address);
   assertEquals(stdout, "2\n", stderr);
 });

@@ -140,6 +140,20 @@ export function presentedCertificates(socket: TLSSocket): PresentedCertificates 
 }
 
 /**
+ * Returns a function that gives the certificates that a peer had presented when its socket was destroyed, to
+ * explain a refusal. Node and Bun have forgotten them by the time of the `error` event.
+ */
+export function certificatesAtClose(socket: TLSSocket): () => PresentedCertificates | undefined {
+  let shown: PresentedCertificates | undefined;
+  const destroy = socket.destroy.bind(socket);
+  socket.destroy = (error) => {
+    if (!socket.authorized && socket.authorizationError) shown ??= presentedCertificates(socket);
+    return destroy(error);
+  };
+  return () => shown;
+}
+
+/**
  * Keeps a peer's certificate from crashing the process or wasting CPU time. Deno parses the certificate in an
  * internal callback, where a parse error cannot be caught. It does so only to compare host names, which this
  * package does not need. Call this function before the handshake.

@@ -13,22 +13,15 @@ import { systemFaultOf } from "../../../internal/system_errors.ts";
 import { codeOf } from "../../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";
-import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import { dialAny } from "./happy_eyeballs.ts";
-import {
-  authenticatedStream,
-  diagnosedRefusal,
-  hostPort,
-  own,
-  presentedBy,
-  tlsOptions,
-} from "./socket_to_stream.ts";
+import { authenticatedStream, diagnosedRefusal, hostPort, own, tlsOptions } from "./socket_to_stream.ts";
 import { type OnRead, ReceiveBuffer } from "./receive_buffer.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenUnauthenticated } from "./listener.ts";
 import {
   bytesFrom,
   cancelHandshake,
+  certificatesAtClose,
   freeIfNeverConnected,
   guardCertificates,
   lacksKey,
@@ -86,11 +79,7 @@ async function dialAddress(
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);
-  let shown: PresentedCertificates | undefined;
-  // Node and Bun expose the peer's certificates before verifying them; capture them to explain a refusal.
-  if (runtime.name !== "Deno") {
-    socket.prependOnceListener("secure", () => shown = presentedBy(socket, context));
-  }
+  const shown = runtime.name === "Deno" ? undefined : certificatesAtClose(socket);
   let received: (() => unknown) | undefined;
   // Whether the peer has sent no bytes. If such a peer disconnects, it has not refused our certificate, which
   // it never saw: it is busy, or does not speak TLS.
@@ -109,7 +98,7 @@ async function dialAddress(
     if (received === undefined && !isOfTls) reject(connectError(peer, error));
     else if (isSilent() && codeOf(error) === "ECONNRESET") reject(connectError(peer, closedSilently(error)));
     else if (isKeyWrong(error)) reject(wrongKey(peer, error));
-    else reject(diagnosedRefusal(shown, error, context, peer) ?? asRefusal(error, peer, "handshake"));
+    else reject(diagnosedRefusal(shown?.(), error, context, peer) ?? asRefusal(error, peer, "handshake"));
   };
   const closed = () => reject(isSilent() ? connectError(peer, closedSilently()) : hungUp(peer));
   socket.once("connect", () => {

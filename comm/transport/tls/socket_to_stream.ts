@@ -15,18 +15,12 @@ import { admit, type PeerTerms } from "../../../security/live/verify_peer.ts";
 import { TlsContext } from "../../../security/live/tls_context.ts";
 import type { TlsInfo } from "../../../security/tls_session_info.ts";
 import { certificatePem } from "../../../security/material/pem.ts";
-import { issuerCopyIn } from "../../../security/join_ids.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
 import { unknownTokenFault } from "../../../security/join_ids.ts";
 import { diagnose } from "../../../security/x509/explain_rejection.ts";
-import {
-  peerChain,
-  presentedBytes,
-  type PresentedCertificates,
-  withIntermediatesHint,
-} from "../../../security/x509/peer_chain.ts";
+import { peerChain, presentedBytes, type PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import type { ReceiveBuffer } from "./receive_buffer.ts";
 import { checkSocketInternals } from "./missing_api_warning.ts";
 import { field, presentedCertificates, tcpBelow } from "./node_internals.ts";
@@ -98,7 +92,7 @@ export function authenticatedStream(
   terms: PeerTerms,
 ): NodeStream {
   if (runtime.name !== "Deno") checkCompleted(socket, peer);
-  const shown = presentedBy(socket, context);
+  const shown = presentedCertificates(socket);
   checkSocketInternals(socket, shown, peer.way === "accept");
   const checked = checkedSession(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, terms);
@@ -153,23 +147,6 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
 }
 
 /**
- * Returns the certificates that a peer presented. Bun exposes only the leaf, so there the rest of the chain
- * is guessed: the copy of its issuer that a joined worker's certificate has, and our own intermediates. A
- * wrong guess is harmless, because the path is verified.
- */
-export function presentedBy(
-  socket: TLSSocket,
-  { chain: [, ...intermediates] }: TlsContext,
-): PresentedCertificates {
-  const shown = presentedCertificates(socket);
-  const { linked } = shown;
-  if (runtime.name !== "Bun" || !(linked instanceof Object && "raw" in linked)) return shown;
-  if (!(linked.raw instanceof Uint8Array)) return shown;
-  const guesses = [issuerCopyIn(linked.raw), ...intermediates.map(({ raw }) => raw)];
-  return { sent: [linked.raw, ...guesses.filter((raw) => raw !== undefined)], linked, isGuess: true };
-}
-
-/**
  * Returns a refusal that explains what is wrong with the peer's certificate; undefined if that is unknown.
  */
 export function diagnosedRefusal(
@@ -198,7 +175,7 @@ export function diagnosedRefusal(
   const ofToken = leaf && unknownTokenFault(leaf, anchors);
   if (ofToken !== undefined) return policyRefusal(peer, ofToken, { cause });
   const why = diagnose(chain, anchors, new Date(), peer.way === "dial" ? "server" : "client");
-  if (why !== undefined) return policyRefusal(peer, `its ${withIntermediatesHint(why, shown)}`, { cause });
+  if (why !== undefined) return policyRefusal(peer, `its ${why}`, { cause });
   return leaf === undefined
     ? undefined
     : asRefusal(cause, { ...peer, shown: certificateName(leaf) }, "handshake");

@@ -73,9 +73,8 @@ function isForPrograms({ kind, odd, roles, version, key }: Case): boolean {
   return kind.start === undefined || odd === "dialler" || roles.dialler === "client";
 }
 
-/** Bun does not show the CAs that a server sends along. */
-const UNSEEN =
-  /which is not in "tlsCaFile" and was not sent along: .* \(this runtime does not expose the peer's intermediate/;
+/** With TLS 1.3, Bun's alert does not say what is wrong with a certificate. */
+const TOLD_BY_BUN = "was refused by the peer at .*: it found no acceptable certificate";
 
 /** What must happen, by the table of facts. */
 export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Record<End, Expected>> {
@@ -87,9 +86,6 @@ export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Reco
   if (start !== undefined && isOurs(holder)) {
     return both({ how: "start", text: start }, { how: "idle", text: /^$/ });
   }
-  if (verifier === "bun" && kind.hasMiddle === true) {
-    return both({ how: "refused", text: /^/ }, { how: "refused", text: UNSEEN });
-  }
   if (kind.refused === undefined) {
     const text = (party: Party): RegExp => {
       if (party === "program") {
@@ -99,8 +95,11 @@ export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Reco
     };
     return both({ how: "linked", text: text(holder) }, { how: "linked", text: text(verifier) });
   }
+  const told = verifier === "bun"
+    ? new RegExp(`${kind.refused.told.source}|${TOLD_BY_BUN}`)
+    : kind.refused.told;
   return both(
-    { how: "refused", text: isOurs(holder) ? kind.refused.told : REFUSAL_SEEN_BY[holder] },
+    { how: "refused", text: isOurs(holder) ? told : REFUSAL_SEEN_BY[holder] },
     { how: "refused", text: wordsOf(kind, verifier, odd) },
   );
 }

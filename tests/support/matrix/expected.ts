@@ -54,7 +54,7 @@ const GOOD = { cert: "good", key: "leaf" } as const;
 /** Kinds of certificates. */
 const CERTIFICATE_KINDS: readonly Kind[] = [
   { name: "right pair", holds: GOOD, trusts: "root" },
-  { name: "chain, complete", hasMiddle: true, holds: { cert: "chain", key: "leaf" }, trusts: "root" },
+  { name: "chain, complete", holds: { cert: "chain", key: "leaf" }, trusts: "root" },
   { name: "bundle of CAs", holds: { cert: "by-root2", key: "leaf" }, trusts: "bundle" },
   { name: "v1 root", holds: { cert: "by-v1-root", key: "leaf" }, trusts: "v1-root" },
   { name: "no extended key usage", holds: { cert: "no-usage", key: "leaf" }, trusts: "root" },
@@ -115,7 +115,6 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
   },
   {
     name: "expired CA in the chain",
-    hasMiddle: true,
     holds: { cert: "old-chain", key: "leaf" },
     trusts: "root",
     refused: {
@@ -156,7 +155,6 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
   },
   {
     name: "revoked CA in the chain",
-    hasMiddle: true,
     holds: { cert: "chain", key: "leaf" },
     trusts: "root",
     judge: { crl: "middle" },
@@ -274,7 +272,6 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
   },
   {
     name: "v1 intermediate",
-    hasMiddle: true,
     holds: { cert: "v1-intermediate", key: "leaf" },
     trusts: "root",
     start:
@@ -295,7 +292,6 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
   },
   {
     name: "path length",
-    hasMiddle: true,
     holds: { cert: "path-length", key: "leaf" },
     trusts: "root",
     refused: {
@@ -312,7 +308,6 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
   },
   {
     name: "CA:FALSE issuer",
-    hasMiddle: true,
     holds: { cert: "ca-false", key: "leaf" },
     trusts: "root",
     refused: {

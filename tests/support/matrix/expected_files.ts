@@ -43,7 +43,7 @@ export const FILE_KINDS: readonly Kind[] = [
   links("PEM texts in memory", { inMemory: true }, LIBRARY),
   both("certificate, key", "cert-key"),
   both("key, certificate", "key-cert"),
-  { ...both("key, chain", "key-chain"), hasMiddle: true },
+  both("key, chain", "key-chain"),
   links("CRLF", { cert: "crlf", key: "crlf", ca: "crlf-ca" }),
   links("comments", { cert: "comments", key: "comments", ca: "comments-ca" }),
   links("openssl x509 -text", { cert: "text" }),

@@ -66,8 +66,6 @@ export interface Kind {
     /** A client on Node or Bun. Default: as ours, which sees a dialler's certificate. */
     readonly elsewhere?: RegExp;
   };
-  /** Whether there are CAs between its certificate and the trusted one, which Bun does not show. */
-  readonly hasMiddle?: boolean;
   /** Parties that can't hold such credentials at an end, or can't be made to. */
   readonly not?: (spot: Spot) => boolean;
 }
