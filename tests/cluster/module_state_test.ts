@@ -104,7 +104,7 @@ Deno.test("Values of packages and modules are imported, unless workers would com
   using folder = new Folder();
   folder.file(
     "deps.ts",
-    'export * from "acorn"; export * as path from "node:path"; export { default as fc } from "fast-check";',
+    'export * from "acorn"; export * as path from "node:path"; export * as fc from "fast-check";',
   );
   folder.file(
     "seeds.ts",
