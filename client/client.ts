@@ -16,7 +16,7 @@ import { FUNCTION, listOf, type Validator, whole } from "../internal/options/val
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../runtime/options/options.ts";
-import { refuseOldDeno, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
+import { refuseOldRuntime, refuseOtherRealm, runtime } from "../internal/js_runtime_compat.ts";
 import type { Address, ClientId, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, TaskExplanation } from "../protocol/messages/monitoring/cluster_info.ts";
 import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
@@ -229,7 +229,7 @@ export class Client implements AsyncDisposable {
    * `distributed.comm.timeouts.connect`, `"30s"`).
    */
   static async connect(address?: string, given: ClientOptions & OwnClusterOptions = {}): Promise<Client> {
-    refuseOldDeno();
+    refuseOldRuntime();
     refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     const [options, ofCluster] = splitConnectOptions(given);

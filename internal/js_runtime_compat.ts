@@ -251,22 +251,26 @@ export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 /** Name of the environment variable that holds the user's home directory. */
 export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
 
-/** The oldest supported Deno release. The TLS implementation of 2.8 crashes the process. */
-const OLDEST_DENO = "2.9.6";
+/**
+ * The oldest supported version of each runtime. The TLS implementation of Deno 2.8 crashes the process, and
+ * that of Bun 1.3 corrupts busy connections.
+ */
+const OLDEST_VERSIONS = { Deno: "2.9.6", Node: "26", Bun: "1.4" } as const;
 
 /**
- * Refuses a Deno that is too old.
+ * Refuses a runtime that is too old.
  *
- * @throws {DistributedError} With code `"NEEDS_DENO"`.
+ * @throws {DistributedError} With code `"NEEDS_DENO"` on Deno, and `"OLD_RUNTIME"` on Node and Bun.
  */
-export function refuseOldDeno(): void {
-  if (runtime.name !== "Deno") return;
-  const order = (version: string) => version.replace(/\d+/g, (number) => number.padStart(9, "0"));
-  if (order(Deno.version.deno) >= order(OLDEST_DENO)) return;
-  throw new DistributedError(
-    "NEEDS_DENO",
-    `@dask/distributed needs Deno ${OLDEST_DENO} or later, and this is ${Deno.version.deno}: run "deno upgrade"`,
-  );
+export function refuseOldRuntime(): void {
+  const { name } = runtime;
+  const version = name === "Deno" ? Deno.version.deno : String(process.versions[name.toLowerCase()]);
+  const order = (text: string) => text.replace(/\d+/g, (number) => number.padStart(9, "0"));
+  if (order(version) >= order(OLDEST_VERSIONS[name])) return;
+  const fault = `@dask/distributed needs ${name} ${OLDEST_VERSIONS[name]} or later, and this is ${version}`;
+  throw name === "Deno"
+    ? new DistributedError("NEEDS_DENO", `${fault}: run "deno upgrade"`)
+    : new DistributedError("OLD_RUNTIME", `${fault}: upgrade ${name}`);
 }
 
 /**
@@ -291,7 +295,7 @@ export function refuseOtherRealm(): void {
  * @throws {DistributedError} On Node, Bun and a Deno that is too old; its code is `"NEEDS_DENO"`.
  */
 export function needsDeno(what: string): void {
-  if (runtime.name === "Deno") return refuseOldDeno();
+  if (runtime.name === "Deno") return refuseOldRuntime();
   throw new DistributedError(
     "NEEDS_DENO",
     `${what} needs Deno, and this is ${runtime.name}: only the client is supported here. Call Client.connect() ` +

@@ -6,7 +6,7 @@ import { getLogger, logsJson, setLogRewriter } from "../../runtime/config/loggin
 import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
-import { needsDeno, refuseOldDeno, runtime } from "../../internal/js_runtime_compat.ts";
+import { needsDeno, refuseOldRuntime, runtime } from "../../internal/js_runtime_compat.ts";
 import { ContradictionError } from "../../security/material/errors.ts";
 import { commandName } from "./command_name.ts";
 import { withFlagNames } from "../flags/flag_names.ts";
@@ -76,7 +76,7 @@ export async function runProgram(
   let code = 0;
   setLogRewriter((text) => withFlagNames(text, runtime.args));
   try {
-    refuseOldDeno();
+    refuseOldRuntime();
     const role = await start(runtime.args);
     if (role !== undefined) await untilEnd(role, removeListeners);
   } catch (error) {

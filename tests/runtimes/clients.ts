@@ -232,6 +232,20 @@ Deno.test("On Node, a client without permission to start threads works without o
   assertEquals(stdout, "2\n", stderr);
 });
 
+for (const { name, program, folder } of runtimes) {
+  Deno.test(`On an old version of ${name}, a client is refused with the version that it needs`, async () => {
+    const [old, needed] = name === "Node" ? ["24.24.0", "26"] : ["1.3.14", "1.4"];
+    await Deno.writeTextFile(
+      `${folder}/old.mjs`,
+      `import { Client } from "@dask/distributed";
+      Object.defineProperty(process.versions, "${name.toLowerCase()}", { value: "${old}" });
+      await Client.connect("tcp://127.0.0.1:1", { timeout: 1 }).catch((e) => console.log(e.code, e.message));`,
+    );
+    const { stdout, stderr } = await runToEnd({ command: [program, "old.mjs"], cwd: folder });
+    assertStringIncludes(stdout, `OLD_RUNTIME @dask/distributed needs ${name} ${needed} or later`, stderr);
+  });
+}
+
 Deno.test("On Node, a client in a separate vm context, as under Jest, is rejected with advice", async () => {
   const program = `import { readFileSync } from "node:fs";
   import { createContext, SourceTextModule, SyntheticModule } from "node:vm";

@@ -33,7 +33,7 @@ export async function pythonWithDask(file = "requirements.txt"): Promise<string>
   const pinned = new URL(file.replace(/\.txt$/, ".lock"), folder);
   const base = Deno.env.get("DASK_PYTHON_BASE") ?? "python3";
   const version = await run([base, "--version"], { quiet: true });
-  if (version.code !== 0) throw new Error(`"${base}" can't be run, and the tests need Python 3.14 or later`);
+  if (version.code !== 0) throw new Error(`"${base}" can't be run, and the tests need Python 3.14`);
   const id = await digest(requirements, await Deno.readTextFile(pinned) + version.output);
   const home = `${cacheFolder()}/dask-distributed/interop-${id}`;
   const python = Deno.build.os === "windows" ? `${home}/Scripts/python.exe` : `${home}/bin/python`;
