@@ -92,10 +92,7 @@ async function dialAddress(
     socket.destroy();
   };
   const failed = (error: Error) => {
-    // Treat an "SSL routines" error as a TLS failure even before TCP has connected, because Bun reports a
-    // problem with our own certificate that way.
-    const isOfTls = error.message.includes("SSL routines");
-    if (received === undefined && !isOfTls) reject(connectError(peer, error));
+    if (received === undefined) reject(connectError(peer, error));
     else if (isSilent() && codeOf(error) === "ECONNRESET") reject(connectError(peer, closedSilently(error)));
     else if (isKeyWrong(error)) reject(wrongKey(peer, error));
     else reject(diagnosedRefusal(shown?.(), error, context, peer) ?? asRefusal(error, peer, "handshake"));

@@ -125,9 +125,9 @@ function streamOf(
 }
 
 /**
- * Throws unless the handshake really completed. Bun reports a connection as secure even if its handshake
- * failed, for example because the peer did not prove that it has its certificate's key. Only a completed
- * handshake can export keying material.
+ * Throws unless the handshake really completed: only then can keying material be exported. This keeps
+ * authentication from depending on the `secureConnect` event alone, which releases of Bun have emitted for a
+ * peer that did not prove that it has its certificate's key.
  */
 function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
   let key: unknown;
