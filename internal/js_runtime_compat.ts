@@ -253,9 +253,10 @@ export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME
 
 /**
  * The oldest supported version of each runtime. The TLS implementation of Deno 2.8 crashes the process, and
- * that of Bun 1.3 corrupts busy connections.
+ * that of Bun 1.3 corrupts busy connections. Bun 1.4 can't find the extra properties of a long typed array
+ * quickly.
  */
-const OLDEST_VERSIONS = { Deno: "2.9.6", Node: "26", Bun: "1.4" } as const;
+const OLDEST_VERSIONS = { Deno: "2.9.6", Node: "26", Bun: "1.5" } as const;
 
 /**
  * Refuses a runtime that is too old.

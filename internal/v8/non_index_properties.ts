@@ -9,10 +9,7 @@ import { inspect } from "node:util";
 
 /** V8's property filter for enumerable properties. */
 const ENUMERABLE = 2;
-/**
- * Maximum length of a typed array whose keys are listed with `Reflect.ownKeys`. On Bun, longer arrays are not
- * checked, because it has no fast way to do so.
- */
+/** Maximum length of a typed array whose keys are listed with `Reflect.ownKeys`. */
 const FEW = 16;
 
 /**
@@ -36,7 +33,7 @@ function bound(module: string): Readonly<Record<string, unknown>> {
 export function nameOn(view: ArrayBufferView): PropertyKey | undefined {
   if (listNames !== undefined) return listNames(view, ENUMERABLE)[0];
   const { length = 0 } = view as { readonly length?: number };
-  if (length > FEW) return "Bun" in globalThis ? undefined : nameInspected(view);
+  if (length > FEW) return nameInspected(view);
   return Reflect.ownKeys(view).slice(length)
     .find((name) => Object.prototype.propertyIsEnumerable.call(view, name));
 }
@@ -46,7 +43,7 @@ export function hasOnlyIndices(array: readonly unknown[]): boolean {
   return listNames?.(array, ENUMERABLE).length === 0;
 }
 
-/** Node's implementation of {@linkcode nameOn} for long views. A symbol key is returned as a string. */
+/** {@linkcode nameOn} for long views on Node and Bun. A symbol key is returned as a string. */
 function nameInspected(view: ArrayBufferView): string | undefined {
   const options = { maxArrayLength: 0, depth: 0, customInspect: false, breakLength: Infinity } as const;
   return / more items, (.*?): /s.exec(inspect(view, options))?.[1];

@@ -233,8 +233,27 @@ Deno.test("On Node, a client without permission to start threads works without o
 });
 
 for (const { name, program, folder } of runtimes) {
+  Deno.test(`On ${name}, a long typed array with an extra property is refused`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const [address] = await cluster(stack, false);
+    await Deno.writeTextFile(
+      `${folder}/extra.mjs`,
+      `import { Client } from "@dask/distributed";
+      const client = await Client.connect(process.argv[2]);
+      try {
+        const samples = Object.assign(new Float64Array(1e6), { sampleRate: 8000 });
+        console.log(await client.submit((x) => x.sampleRate, samples).result());
+      } catch (error) {
+        console.log(error.message);
+      }
+      await client.close();`,
+    );
+    const { stdout, stderr } = await runToEnd({ command: [program, "extra.mjs", address], cwd: folder });
+    assertStringIncludes(stdout, "sampleRate", stderr);
+  });
+
   Deno.test(`On an old version of ${name}, a client is refused with the version that it needs`, async () => {
-    const [old, needed] = name === "Node" ? ["24.24.0", "26"] : ["1.3.14", "1.4"];
+    const [old, needed] = name === "Node" ? ["24.24.0", "26"] : ["1.4.5", "1.5"];
     await Deno.writeTextFile(
       `${folder}/old.mjs`,
       `import { Client } from "@dask/distributed";

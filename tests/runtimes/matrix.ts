@@ -22,7 +22,6 @@ for (const runtime of installedRuntimes()) {
       .filter(({ parties, roles }) =>
         parties.dialler === "ours" && roles.dialler === "client" && roles.listener === "scheduler"
       )
-      .filter(({ key }) => party === "node" || key !== "ed25519") // Bun's TLS does not have such keys
       // OpenSSL with TLS 1.2, and Bun's TLS, refuse this usage themselves, and name no certificate.
       .filter(({ kind, version }) =>
         kind.name !== "key usage without digitalSignature" || (party === "node" && version === "1.3")

@@ -5,8 +5,8 @@ import { cacheFolder } from "../../../tools/setup/cache_folder.ts";
 import { run } from "../../../tools/common/run.ts";
 import { startNpmRegistry } from "../servers/npm_registry.ts";
 
-/** A release of the oldest supported major version of Node, and of Bun; from npm. */
-const RUNTIMES = ["node@26.15.1", "bun@1.4.0"] as const;
+/** The versions of Node and Bun that the tests install from npm. */
+const RUNTIMES = ["node@26.15.1", "bun@1.5.0"] as const;
 
 /** What `npx jsr add @dask/distributed` asks its package manager for. */
 const PACKAGE = "@dask/distributed@npm:@jsr/dask__distributed";
