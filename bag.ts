@@ -36,10 +36,10 @@ export type {
   WriteOptions,
   WriteParquetOptions,
   WriteTextOptions,
-} from "./bag/formats/common/format.ts";
-export type { ParquetColumns, ParquetRow, ParquetType } from "./bag/formats/common/parquet_columns.ts";
-export type { JobOptions, SkippedRows } from "./bag/job.ts";
-export type { Written } from "./bag/output.ts";
+} from "./formats/common/format.ts";
+export type { ParquetColumns, ParquetRow, ParquetType } from "./formats/common/parquet_columns.ts";
+export type { JobOptions, SkippedRows } from "./collection/job.ts";
+export type { Written } from "./collection/output.ts";
 export {
   from,
   type FromOptions,

@@ -14,10 +14,10 @@ import type {
   WriteCsvOptions,
   WriteParquetOptions,
   WriteTextOptions,
-} from "./formats/common/format.ts";
-import { sinkOf } from "./formats/options.ts";
-import { Job, JOB_OPTIONS, type JobOptions } from "./job.ts";
-import { writeOutput, type Written } from "./output.ts";
+} from "../formats/common/format.ts";
+import { sinkOf } from "../formats/options.ts";
+import { Job, JOB_OPTIONS, type JobOptions } from "../collection/job.ts";
+import { writeOutput, type Written } from "../collection/output.ts";
 import { lastStage, type Plan } from "./plans.ts";
 import { partitionRows, persistedPieces } from "./results.ts";
 import {
@@ -32,8 +32,10 @@ import {
   withStep,
 } from "./stages.ts";
 import type { Folded, Scored } from "./tasks/aggregates.ts";
-import type { Aggregate, Fold, Keying, Output, Piece, Start, UserFunction } from "./tasks/pass.ts";
-import { fromBytes, toBytes } from "./tasks/pieces.ts";
+import type { Output, Piece } from "../collection/tasks/contract.ts";
+import type { Aggregate, Fold, Keying, Start, UserFunction } from "./tasks/pass.ts";
+import { fromBytes, toBytes } from "../collection/tasks/pieces.ts";
+import { writerOf } from "./writers.ts";
 import type { Submitter } from "../client/client.ts";
 
 /** What the function of `flatMap` or `mapPartitions` returns. */
@@ -404,7 +406,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     const only = (isOfJob: boolean) =>
       Object.fromEntries(Object.entries(options).filter(([name]) => name in JOB_OPTIONS === isOfJob)) as O;
     const sink = toSink(only(false));
-    return this.#run(what, only(true), (job, stage) => writeOutput(job, stage, sink));
+    return this.#run(what, only(true), (job, stage) => writeOutput(job, sink, writerOf(job, stage)));
   }
 
   async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {

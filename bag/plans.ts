@@ -1,7 +1,7 @@
 /** Builds the stages of a Bag, and of the Bags that it is made from, for one job. */
 
 import { pureNotStated } from "../client/submit/content_keys.ts";
-import type { Job } from "./job.ts";
+import type { Job } from "../collection/job.ts";
 import { computed, type Stage } from "./stages.ts";
 
 /** How a Bag is made. */

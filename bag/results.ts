@@ -4,9 +4,11 @@ import type { Future } from "../client/futures/future.ts";
 import { isDelayed } from "../client/graph/delayed.ts";
 import { delayedIn } from "../client/graph/graph.ts";
 import { replaceHandles } from "../client/submit/nested_futures.ts";
-import type { Job } from "./job.ts";
-import { inBlocks, type LaterPiece, passes, passFunction, type Stage } from "./stages.ts";
-import type { Output, Partition, Piece } from "./tasks/pass.ts";
+import type { Job } from "../collection/job.ts";
+import type { LaterPiece } from "../collection/shuffle.ts";
+import { inBlocks, passes, passFunction, type Stage } from "./stages.ts";
+import type { Output, Piece } from "../collection/tasks/contract.ts";
+import type { Partition } from "./tasks/pass.ts";
 
 /**
  * Yields the rows of each partition, in order. It computes one partition at first, and twice as many ahead

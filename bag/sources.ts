@@ -1,10 +1,7 @@
 /** The functions that make a Bag from values or files. */
 
-import { Client, type Submitter } from "../client/client.ts";
-import { SessionSubmitter, withoutOptions } from "../client/submitter.ts";
-import { wrongArgument } from "../internal/errors.ts";
-import { checkArgument, checkOptions, listFrom, type Validators } from "../runtime/options/options.ts";
-import type { Validator } from "../internal/options/validators.ts";
+import type { Submitter } from "../client/client.ts";
+import { checkOptions, listFrom, type Validators } from "../runtime/options/options.ts";
 import { type Bag, newBag, PARTITIONS } from "./bag.ts";
 import type {
   Columns,
@@ -14,11 +11,13 @@ import type {
   ReadTextOptions,
   RowOf,
   Source,
-} from "./formats/common/format.ts";
-import { sourceOf } from "./formats/options.ts";
-import type { ParquetColumns, ParquetRow } from "./formats/common/parquet_columns.ts";
-import { runsOf, stageOf } from "./stages.ts";
-import { chunksOfRows, pieceOf } from "./tasks/pieces.ts";
+} from "../formats/common/format.ts";
+import { sourceOf } from "../formats/options.ts";
+import type { ParquetColumns, ParquetRow } from "../formats/common/parquet_columns.ts";
+import { runsOf } from "../collection/shuffle.ts";
+import { submitterOf } from "../collection/submitter.ts";
+import { stageOf } from "./stages.ts";
+import { chunksOfRows, pieceOf } from "../collection/tasks/pieces.ts";
 
 /**
  * Files: a path, glob, folder or URL (`https:`, `s3:`), or several. A relative path starts at this program's
@@ -202,17 +201,4 @@ function read<T>(name: string, client: Submitter, source: Source): Bag<T> {
     const { packs, size } = await job.plan(source);
     return { ...stageOf(name, packs.map((pack) => ({ pack }))), size };
   });
-}
-
-const CLIENT: Validator = {
-  wanted: "a Client, or the result of client.with(options)",
-  accepts: (value) => value instanceof Client || value instanceof SessionSubmitter,
-};
-
-function submitterOf(what: string, client: Submitter): Submitter {
-  checkArgument(what, "client", client, CLIENT);
-  if (withoutOptions(client, ["key"])[1].key !== undefined) {
-    throw wrongArgument(`${what} does not support the task option "key", because a Bag has many tasks`);
-  }
-  return client;
 }

@@ -3,17 +3,22 @@
  * only accumulate; tasks are made when an end consumes the stage, one for each partition.
  */
 
-import type { Future } from "../client/futures/future.ts";
-import { type Delayed, delayed } from "../client/graph/delayed.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
 import { joinLabels } from "../client/functions/function_labels.ts";
 import { labelOfValue } from "../client/functions/function_source.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
-import type { Job } from "./job.ts";
-import { labelled, taskFunction } from "./task_functions.ts";
-import type { Aggregate, End, Keying, Output, Pack, Partition, Piece, Start, Step } from "./tasks/pass.ts";
-
-/** A piece, or the task or Future that gives it. */
-export type LaterPiece = Piece | Delayed<Piece> | Future<Piece>;
+import type { Job } from "../collection/job.ts";
+import {
+  boundsOf,
+  BRANCHES_MAX,
+  type LaterPiece,
+  piecePicker,
+  runsOf,
+  shuffleInRounds,
+} from "../collection/shuffle.ts";
+import { taskFunction } from "./task_functions.ts";
+import type { Output, Pack, Piece } from "../collection/tasks/contract.ts";
+import type { Aggregate, End, Keying, Partition, Start, Step } from "./tasks/pass.ts";
 
 /** Partitions, with the work that is pending on each. */
 export interface Stage {
@@ -29,19 +34,11 @@ export interface Stage {
   readonly partitions: readonly Partition<LaterPiece>[];
 }
 
-/** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
-const BRANCHES_MAX = 16;
 /**
  * Bytes of files that are worth a partition of a shuffle, and the number of partitions that stay in any case.
  */
 const SHUFFLE_BYTES = 1024 * 1024;
 const SHUFFLE_WIDTH_MIN = 8;
-
-/**
- * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
- * are pure, so that only those passes decide whether recomputed rows count as changed.
- */
-const MOVING: TaskOptions = { cache: false, pure: true };
 
 /** Returns a stage without steps. */
 export function stageOf(
@@ -154,11 +151,6 @@ export async function repartitioned(job: Job, given: Stage, count: number): Prom
 /**
  * Sends each row to the one of `count` partitions that its key belongs to. Returns the pieces of each
  * partition, with the rows in their original order.
- *
- * A task for each pair of an old and a new partition would be quadratic. So the shuffle goes in rounds, as in
- * Dask's Bag (`groupby_tasks` in dask/bag/core.py). Each round divides a range of new partitions into at most
- * {@linkcode BRANCHES_MAX} narrower ranges, and concatenates as many consecutive pieces of each. A task then
- * holds about as much as an old or a new partition.
  */
 export function shuffled(
   job: Job,
@@ -167,64 +159,11 @@ export function shuffled(
   keying: Keying,
   count: number,
 ): LaterPiece[][] {
-  const regroup = taskFunction("regroup", { name: "shuffle", shared: undefined, options: MOVING });
-  const pick = piecePicker();
-  const { length } = stage.partitions;
-  const rounds = Math.max(1, roundsFor(length), roundsFor(count));
-  const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
-  const divide = (low: number, high: number) => boundsOf(low, high, Math.min(fanOut, high - low));
-
-  /** Finishes the shuffle of the results `divided`, whose pieces are for the ranges between `bounds`. */
-  const finish = (
-    divided: readonly Delayed<Piece[]>[],
-    bounds: readonly number[],
-    left: number,
-  ): LaterPiece[][] =>
-    bounds.slice(1).flatMap((high, i) => {
-      const pieces = divided.map((result) => pick(result, i));
-      if (left === 0) return [pieces];
-      const narrower = divide(bounds[i] as number, high);
-      const runs = runsOf(pieces, Math.ceil(pieces.length / fanIn));
-      return finish(runs.map((run) => regroup({ pieces: run, bounds: narrower })), narrower, left - 1);
-    });
-
-  const bounds = divide(0, count);
-  return finish(passes(job, stage, name, { kind: "shuffle", ...keying, bounds }), bounds, rounds - 1);
-}
-
-/** Sent as source with a numeric index, so that workers don't copy the other pieces (`docs/tuning.md`). */
-function takePiece(pieces: Piece[], index: number) {
-  return pieces[+index] as Piece;
-}
-
-/** Returns the delayed `takePiece`, whose tasks are shown as a part of the shuffle. */
-function piecePicker(): (pieces: Delayed<Piece[]>, index: number) => Delayed<Piece> {
-  return delayed(labelled(takePiece, "shuffle"), MOVING);
-}
-
-/** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */
-function roundsFor(count: number): number {
-  return count <= 1 ? 0 : 1 + roundsFor(Math.ceil(count / BRANCHES_MAX));
-}
-
-/** Returns the smallest whole number whose power of `exponent` is at least `count`. */
-function rootOf(count: number, exponent: number): number {
-  let root = 1;
-  while (root ** exponent < count) root++;
-  return root;
-}
-
-/** Returns the `count + 1` bounds that divide a range evenly. */
-function boundsOf(low: number, high: number, count: number): number[] {
-  return Array.from({ length: count + 1 }, (_, i) => low + Math.ceil(i * (high - low) / count));
+  const divideAll = (bounds: readonly number[]) =>
+    passes<Piece[]>(job, stage, name, { kind: "shuffle", ...keying, bounds });
+  return shuffleInRounds(stage.partitions.length, count, divideAll);
 }
 
 function widthAt(bounds: readonly number[], index: number): number {
   return (bounds[index + 1] as number) - (bounds[index] as number);
-}
-
-/** Divides `items` evenly into `count` consecutive runs. */
-export function runsOf<T>(items: readonly T[], count: number): T[][] {
-  const bounds = boundsOf(0, items.length, count);
-  return bounds.slice(1).map((end, i) => items.slice(bounds[i], end));
 }

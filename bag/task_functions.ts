@@ -1,47 +1,7 @@
-/**
- * Makes the functions of `tasks/tasks.ts` into delayed functions. Their code is not sent: each worker has it
- * in its own copy of the package. What a group of tasks shares, including the user's functions, is sent once,
- * as the values of a closure.
- */
+/** Makes the functions of `tasks/tasks.ts` into delayed functions. */
 
-import { bodyHash } from "../client/functions/body_hash.ts";
-import { type AnyFunction, ownBody } from "../client/functions/function_source.ts";
-import { placeholderFor } from "../client/functions/known_bodies.ts";
-import { closure } from "../client/submit/closure.ts";
-import { type Delayed, delayed, type Later } from "../client/graph/delayed.ts";
-import type { TaskOptions } from "../client/options/task_options.ts";
-import { VERSION } from "../internal/versions.ts";
-import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
+import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
 import type * as tasks from "./tasks/tasks.ts";
 
-type Tasks = typeof tasks;
-
-/** What {@linkcode taskFunction} needs besides the function. */
-export interface TaskGroup<Shared> {
-  /** Prefix of the tasks' keys. */
-  readonly name: string;
-  /** What progress bars and the dashboard show. Default: `name`. */
-  readonly label?: string;
-  /** The function's first argument. */
-  readonly shared: Shared;
-  readonly options?: TaskOptions;
-}
-
-/** Returns a function whose calls are delayed calls of an export of `tasks/tasks.ts`. */
-export function taskFunction<Name extends keyof Tasks>(
-  exported: Name,
-  { name, label = name, shared, options }: TaskGroup<Parameters<Tasks[Name]>[0]>,
-): (input: Later<Parameters<Tasks[Name]>[1]>) => Delayed<Awaited<ReturnType<Tasks[Name]>>> {
-  const body = encodeMsgpack({ kind: "bag", name: exported, export: exported, version: VERSION });
-  const run = placeholderFor({ hash: bodyHash(body), body, name: exported }) as (...args: unknown[]) => never;
-  const call = Object.defineProperty((input: unknown) => run(shared, input), "name", { value: name });
-  return delayed(labelled(closure({ run, shared }, call), label), options);
-}
-
-/**
- * Returns a placeholder for `fn` that is shown as `label`. Its values are serialized now, and not per task.
- */
-export function labelled<F extends AnyFunction>(fn: F, label: string): F {
-  const body = ownBody(fn, labelled);
-  return placeholderFor({ ...body, labels: [[body.name, label]] }) as F;
-}
+/** The tasks of Bags. */
+export const taskFunction: TaskFunctions<typeof tasks> = taskFunctionsOf("bag");

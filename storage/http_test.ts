@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { sourceOf } from "../bag/formats/options.ts";
+import { sourceOf } from "../formats/options.ts";
 import { readRows } from "../tests/support/files/files.ts";
 import { requestedWaitMs } from "./requests.ts";
 import { FileChangedError, type FileInfo, Storage, StorageError } from "./storage.ts";

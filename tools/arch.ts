@@ -26,16 +26,20 @@ const worker = ["worker", "worker/nanny/state", "worker/state", "worker/executor
 const launcher = ["launcher", "launcher/state", ...scheduler, ...worker];
 const client = ["client", "client/state", ...launcher];
 const deploy = ["deploy", ...client];
+const collectionTasks = ["collection/tasks", "formats", "worker/executor", ...runtime];
+const collection = ["collection", ...collectionTasks, ...client];
 
 /** The layer table of `docs/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
-    { folder: ".", imports: ["bag", "bag/formats", "cli", "testing", ...deploy] },
+    { folder: ".", imports: ["bag", "collection", "formats", "cli", "testing", ...deploy] },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
-    { folder: "bag", imports: ["bag/tasks", "bag/formats", ...client] },
-    { folder: "bag/tasks", imports: ["bag/formats", "worker/executor", ...runtime] },
-    { folder: "bag/formats", imports: runtime },
+    { folder: "bag", imports: ["bag/tasks", ...collection] },
+    { folder: "bag/tasks", imports: collectionTasks },
+    { folder: "collection", imports: collection },
+    { folder: "collection/tasks", imports: collectionTasks },
+    { folder: "formats", imports: runtime },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },

@@ -5,7 +5,7 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/described.ts";
 import { checkNeutral, WatchedFold } from "./neutrality.ts";
 import type { Aggregate, Batches, Fold } from "./pass.ts";
-import { BATCH_ROWS, fromBytes, toBytes } from "./pieces.ts";
+import { BATCH_ROWS, fromBytes, toBytes } from "../../collection/tasks/pieces.ts";
 
 /** A row with the value that `topK` ranks it by. */
 export type Scored = readonly [score: number | bigint | string, row: unknown];

@@ -3,9 +3,18 @@
 import { aggregate, copierOf } from "./aggregates.ts";
 import { hashOf, KeyIndex } from "./keys.ts";
 import { WatchedFold } from "./neutrality.ts";
-import type { Batches, End, Fold, Keying, Output, UserFunction } from "./pass.ts";
-import { checkTask, type PassContext } from "./pass_context.ts";
-import { BATCH_ROWS, type Chunk, chunkOf, chunksOfRows, packPieces, pieceOf } from "./pieces.ts";
+import type { Output } from "../../collection/tasks/contract.ts";
+import type { Batches, End, Fold, Keying, UserFunction } from "./pass.ts";
+import { checked } from "../../collection/tasks/checks.ts";
+import type { PassContext } from "./pass_context.ts";
+import {
+  BATCH_ROWS,
+  type Chunk,
+  chunkOf,
+  chunksOfRows,
+  packPieces,
+  pieceOf,
+} from "../../collection/tasks/pieces.ts";
 import { compareBy } from "../../protocol/values/serialize.ts";
 import { collect } from "./steps.ts";
 
@@ -23,10 +32,10 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
     case "rows":
       return output(await collect(batches, end.limit));
     case "write": {
-      await (await import("../formats/output_folder.ts")).checkOwner(end.destination);
+      await (await import("../../formats/output_folder.ts")).checkOwner(end.destination);
       const write = end.destination.sink.options.singleFile
         ? (await import("./single_file.ts")).stageRows
-        : (await import("../formats/write.ts")).writePart;
+        : (await import("../../formats/write.ts")).writePart;
       return output(await write(end.destination, index, checked(batches)));
     }
     case "piece": {
@@ -50,14 +59,6 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
       const buckets = await bucketsByKey(batches, end, end.bounds.at(-1) ?? 1);
       return compareBy(buckets.checksum, packPieces(withSkipped(buckets.finish()), end.bounds));
     }
-  }
-}
-
-/** Passes batches on until the task is cancelled. */
-export async function* checked(batches: Batches): AsyncGenerator<unknown[]> {
-  for await (const batch of batches) {
-    checkTask();
-    yield batch;
   }
 }
 

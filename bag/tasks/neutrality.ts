@@ -13,7 +13,7 @@ import { hasSameBytes } from "../../internal/bytes.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/described.ts";
 import type { Fold, UserFunction } from "./pass.ts";
-import { fromBytes, toBytes } from "./pieces.ts";
+import { fromBytes, toBytes } from "../../collection/tasks/pieces.ts";
 
 /** A row that the job has folded into `initial`. */
 interface Sample {

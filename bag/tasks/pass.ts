@@ -4,42 +4,14 @@
  * the pass, which is sent as the values of a closure, and differ in their {@linkcode PassInput}.
  */
 
-import type { Destination } from "../formats/common/format.ts";
+import type { Pack, Piece } from "../../collection/tasks/contract.ts";
+import type { Destination } from "../../formats/common/format.ts";
 
 /** A function of the user. */
 export type UserFunction = (...args: unknown[]) => unknown;
 
 /** Rows in batches. */
 export type Batches = AsyncIterable<unknown[]> | Iterable<unknown[]>;
-
-/** Serialized rows, as tasks pass them on; see `pieces.ts`. */
-export type Piece = Uint8Array;
-
-/**
- * A source or its splits, serialized by `toBytes`. Workers log the arguments of failed tasks, but
- * not bytes, and a URL may have a token in its query.
- */
-export type Hidden = Uint8Array;
-
-/** With `badRows: "skip"`: the numbers of bad and good rows, by the id of their pack. */
-export type Skipped = Readonly<Record<string, readonly [bad: number, good: number]>>;
-
-/** The splits that one task reads. */
-export interface Pack {
-  readonly id: string;
-  /** A `Set` of them, which keeps what they share from being repeated. */
-  readonly splits: Hidden;
-  /** Set if its rows may be far more than a block, so that it should be cut before a task holds them. */
-  readonly isOversized?: true;
-}
-
-/** The partitions of a source. */
-export interface Planned {
-  readonly packs: readonly Pack[];
-  /** About how many bytes the rows have. */
-  readonly size: number;
-  readonly order: readonly string[] | undefined;
-}
 
 /** How a pass makes rows from its input. All kinds but `rows` read the pieces of a shuffle. */
 export type Start =
@@ -110,10 +82,4 @@ export interface PassInput<P = Piece> extends Partition<P> {
   readonly index: number;
   /** For the end `slices`: their number. */
   readonly slices?: number;
-}
-
-/** A result for the client. */
-export interface Output<V = unknown> {
-  readonly value: V;
-  readonly skipped: Skipped;
 }

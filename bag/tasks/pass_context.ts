@@ -1,8 +1,9 @@
 /** What the parts of one running pass share. */
 
-import { currentTask } from "../../worker/executor/current_task.ts";
-import type { PassInput, Piece, Skipped } from "./pass.ts";
-import { type Batch, checkMemory, chunksIn, fromBytes } from "./pieces.ts";
+import { checkTask } from "../../collection/tasks/checks.ts";
+import type { Piece, Skipped } from "../../collection/tasks/contract.ts";
+import type { PassInput } from "./pass.ts";
+import { type Batch, chunksIn, fromBytes } from "../../collection/tasks/pieces.ts";
 
 /** The state of a running pass. */
 export class PassContext {
@@ -23,13 +24,4 @@ export class PassContext {
       yield { rows, keys, isSuspect };
     }
   }
-}
-
-/**
- * Throws if the running task was cancelled, has timed out, or is about to exhaust its worker's memory. This
- * package's loops have no stop checks.
- */
-export function checkTask(): void {
-  currentTask().signal.throwIfAborted();
-  checkMemory(0);
 }

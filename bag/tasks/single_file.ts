@@ -4,12 +4,12 @@
  */
 
 import { Storage } from "../../storage/storage.ts";
-import type { Destination, Part } from "../formats/common/format.ts";
-import { splitUrl } from "../formats/manifest.ts";
-import { lostPart, stagedUrl, writeSingleFile } from "../formats/write.ts";
+import type { Destination, Part } from "../../formats/common/format.ts";
+import { splitUrl } from "../../formats/manifest.ts";
+import { lostPart, stagedUrl, writeSingleFile } from "../../formats/write.ts";
 import type { Batches } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
-import { chunksOfRows, pieceOf, piecesIn } from "./pieces.ts";
+import { chunksOfRows, pieceOf, piecesIn } from "../../collection/tasks/pieces.ts";
 
 /** Stages the rows of the partition at `index`. */
 export async function stageRows(destination: Destination, index: number, batches: Batches): Promise<Part> {

@@ -1,12 +1,13 @@
 /** The starts of passes: they make batches of rows from a file, from pieces, or from the end of a shuffle. */
 
-import type { Split } from "../formats/common/format.ts";
+import type { Split } from "../../formats/common/format.ts";
 import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
 import { checkNeutral } from "./neutrality.ts";
-import type { Batches, Pack, Piece, Start, UserFunction } from "./pass.ts";
+import type { Pack, Piece } from "../../collection/tasks/contract.ts";
+import type { Batches, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
-import { BATCH_ROWS, fromBytes, inBatches } from "./pieces.ts";
+import { BATCH_ROWS, fromBytes, inBatches } from "../../collection/tasks/pieces.ts";
 
 /** Returns the rows of a pass's input. */
 export function startRows(start: Start, context: PassContext): Batches {
@@ -33,7 +34,7 @@ export function startRows(start: Start, context: PassContext): Batches {
 }
 
 async function* readPack({ id, splits }: Pack, { skipped }: PassContext): AsyncGenerator<unknown[]> {
-  const { readSplit } = await import("../formats/read.ts");
+  const { readSplit } = await import("../../formats/read.ts");
   const counts: [bad: number, good: number] = [0, 0];
   for (const split of fromBytes(splits) as Set<Split>) {
     if (split.options.badRows === "skip") skipped[id] = counts;

@@ -6,9 +6,11 @@
 import { isPromiseLike } from "../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
-import type { Batches, Piece, Step, UserFunction } from "./pass.ts";
-import { checkTask, type PassContext } from "./pass_context.ts";
-import { BATCH_ROWS } from "./pieces.ts";
+import type { Piece } from "../../collection/tasks/contract.ts";
+import type { Batches, Step, UserFunction } from "./pass.ts";
+import { checkTask } from "../../collection/tasks/checks.ts";
+import type { PassContext } from "./pass_context.ts";
+import { BATCH_ROWS } from "../../collection/tasks/pieces.ts";
 import { groupsIn, pairs } from "./starts.ts";
 
 /** Returns the rows that `steps` make from `first`. Nothing runs until they are read. */

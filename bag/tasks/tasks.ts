@@ -4,54 +4,20 @@
  * of one task. File formats and their libraries are loaded on first use.
  */
 
-import { createHash } from "node:crypto";
-import { displayUrl } from "../../storage/backend.ts";
-import type { Destination, Part, Sink, SkippedRow, Source, Split } from "../formats/common/format.ts";
-import type { Outcome } from "../formats/output_folder.ts";
-import type { InferredColumns } from "../formats/common/parquet_parts.ts";
+import { checked } from "../../collection/tasks/checks.ts";
+import type { Output } from "../../collection/tasks/contract.ts";
+import type { Destination, Part } from "../../formats/common/format.ts";
 import { mergeAggregates } from "./aggregates.ts";
-import { checked, endRows } from "./ends.ts";
-import type { Aggregate, Hidden, Output, Pack, Pass, PassInput, Piece, Planned } from "./pass.ts";
-import { checkTask, PassContext } from "./pass_context.ts";
-import { chunksIn, fromBytes, packPieces, toBytes } from "./pieces.ts";
+import { endRows } from "./ends.ts";
+import type { Aggregate, Pass, PassInput } from "./pass.ts";
+import { PassContext } from "./pass_context.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
-
-/** Divides the files of a source into partitions. With `keepsFiles`, no two files share one. */
-export async function plan(keepsFiles: boolean, hidden: Hidden): Promise<Planned> {
-  const { columnOrderOf, isOversized, packSplits, planSplits } = await import("../formats/read.ts");
-  const source = fromBytes(hidden) as Source;
-  const all = await planSplits(source);
-  const packs = (keepsFiles ? all.map((split) => [split]) : packSplits(source, all))
-    .map((own): Pack => ({ ...packOf(own), ...own.some(isOversized) && { isOversized: true } }));
-  return { packs, size: all.reduce((sum, { size }) => sum + size, 0), order: await columnOrderOf(all[0]) };
-}
-
-/** Divides the splits of an oversized pack into packs of about a block. */
-export async function cutPack(_: undefined, splits: Hidden): Promise<Pack[]> {
-  const { cutSplit } = await import("../formats/read.ts");
-  const packs: Pack[] = [];
-  for (const split of fromBytes(splits) as Set<Split>) {
-    for await (const block of cutSplit(split)) {
-      checkTask();
-      packs.push(packOf([block]));
-    }
-  }
-  return packs;
-}
 
 /** Runs a pass over one partition. */
 export async function runPass({ start, steps, end }: Pass, input: PassInput): Promise<unknown> {
   const context = new PassContext(input);
   return await endRows(end, applySteps(checked(startRows(start, context)), steps, context), context);
-}
-
-/** Runs a middle stage of a shuffle: divides the chunks of some pieces by narrower ranges of targets. */
-export function regroup(
-  _: undefined,
-  input: { pieces: readonly Piece[]; bounds: readonly number[] },
-): Piece[] {
-  return packPieces(chunksIn(input.pieces), input.bounds);
 }
 
 /** Merges the outputs of consecutive partitions. */
@@ -62,55 +28,7 @@ export function merge(end: Aggregate, outputs: readonly Output[]): Output {
   };
 }
 
-/** Checks the place of an output, given the splits that the job reads. */
-export async function beginOutput(
-  sink: Sink,
-  { job, inputs }: { job: string; inputs: readonly Hidden[] },
-): Promise<Destination> {
-  const urls = inputs.flatMap((splits) =>
-    Array.from(fromBytes(splits) as Set<Split>, ({ file }) => file.url)
-  );
-  return await (await import("../formats/output_folder.ts")).beginOutput(sink, job, [...new Set(urls)]);
-}
-
 /** Writes the staged rows of all partitions as one file. */
 export async function mergeOutput(destination: Destination, paths: readonly string[]): Promise<Part> {
   return await (await import("./single_file.ts")).mergeRows(destination, paths);
-}
-
-/** Writes a Parquet part again with the columns of all parts. */
-export async function retypeOutput(
-  { destination, columns }: { destination: Destination; columns: InferredColumns },
-  path: string,
-): Promise<void> {
-  await (await import("../formats/write.ts")).retypeFile(destination, path, columns);
-}
-
-/** Replaces the earlier output. */
-export async function commitOutput(destination: Destination, outcome: Outcome): Promise<void> {
-  await (await import("../formats/output_folder.ts")).commitOutput(destination, outcome);
-}
-
-/** Deletes the files of a job that has failed. */
-export async function discardOutput(destination: Destination, _: undefined): Promise<void> {
-  await (await import("../formats/output_folder.ts")).discardOutput(destination);
-}
-
-/** Returns file, line and reason of the first bad row of some splits. */
-export async function describeSkipped(_: undefined, splits: Hidden): Promise<string | undefined> {
-  const { readSplit } = await import("../formats/read.ts");
-  let first: SkippedRow | undefined;
-  for (const split of fromBytes(splits) as Set<Split>) {
-    for await (const _ of checked(readSplit(split, (row) => void (first ??= row)))) {
-      if (first !== undefined) break;
-    }
-    if (first !== undefined) break;
-  }
-  return await first?.describe();
-}
-
-function packOf(own: readonly Split[]): Pack {
-  const splits = toBytes(new Set(own), "splits");
-  const [{ file, start }, hash] = [own[0] as Split, createHash("sha256").update(splits).digest("hex")];
-  return { id: `${displayUrl(file.url)} from byte ${start} (${hash.slice(0, 16)})`, splits };
 }

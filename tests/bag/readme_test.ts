@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { FunctionLoadError } from "../../worker/executor/guest/functions/function_load_error.ts";
-import { importBagFunction } from "../../worker/executor/guest/functions/bag_function.ts";
+import { importCollectionFunction } from "../../worker/executor/guest/functions/package_functions.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { blocksOf, checkOutput } from "../support/docs/markdown.ts";
 import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
@@ -51,7 +51,7 @@ Deno.test("README.md's Bag runs on a local cluster, and on a TLS cluster whose w
   assertEquals(registry.requests.filter((path) => path.endsWith("/bag/tasks/tasks.ts")).length, 1);
 });
 
-Deno.test("importBagFunction refuses the tasks of another minor release", async () => {
-  const body = { version: "0.0.1", export: "runPass" };
-  await assertRejects(() => importBagFunction(body), FunctionLoadError, "submit the Bag again");
+Deno.test("importCollectionFunction refuses the tasks of another minor release", async () => {
+  const body = { kind: "bag", version: "0.0.1", export: "runPass" };
+  await assertRejects(() => importCollectionFunction(body), FunctionLoadError, "submit it again");
 });

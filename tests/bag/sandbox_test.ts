@@ -78,7 +78,7 @@ for (const origin of ["a checkout", "a registry"]) {
       assertMatch(npm, /may not import from npm/);
       assertMatch(
         `${unimported}`,
-        registry ? /^Cannot run a Bag on this worker.*Requires import access/ : /^1$/,
+        registry ? /^Cannot run a Bag( or Table)? on this worker.*Requires import access/ : /^1$/,
       );
     });
   }

@@ -12,9 +12,9 @@ const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...te
 /** Classes that no call of a program throws, as `file` or `file class`, by the reason. */
 const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is caught, and at most the cause of an exported one": [
-    "bag/formats/common/compression.ts DecompressionError",
-    "bag/formats/parquet/thrift.ts IncompleteError",
-    "bag/formats/common/writer.ts BadRowError",
+    "formats/common/compression.ts DecompressionError",
+    "formats/parquet/thrift.ts IncompleteError",
+    "formats/common/writer.ts BadRowError",
     "client/connection/reconnector.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
@@ -38,7 +38,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/http/http1.ts BadRequest",
   ],
   "is sent, and arrives as a TaskError or an RpcError": [
-    "bag/formats/common/reader.ts BadFileError",
+    "formats/common/reader.ts BadFileError",
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
     "scheduler/state/model/extension_requests.ts RequestError",

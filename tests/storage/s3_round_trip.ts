@@ -4,9 +4,9 @@
  */
 
 import { stdout } from "node:process";
-import { sinkOf } from "../../bag/formats/options.ts";
-import { beginOutput, commitOutput } from "../../bag/formats/output_folder.ts";
-import { writePart } from "../../bag/formats/write.ts";
+import { sinkOf } from "../../formats/options.ts";
+import { beginOutput, commitOutput } from "../../formats/output_folder.ts";
+import { writePart } from "../../formats/write.ts";
 import { readRows } from "../support/files/files.ts";
 
 const [endpoint] = Deno.args;

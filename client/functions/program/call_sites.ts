@@ -42,7 +42,9 @@ const MODULE = /^(?:file|https?):/;
  * URL prefixes of this package's code, whose frames are not call sites. The serializer of values is on the
  * stack for a function among the values of a closure.
  */
-const OWN = ["bag/", "client/", "worker/", "protocol/"].map((folder) => new URL(folder, PACKAGE).href);
+const OWN = ["bag/", "table/", "collection/", "client/", "worker/", "protocol/"].map((folder) =>
+  new URL(folder, PACKAGE).href
+);
 /** `OWN` as file paths, because V8 names some files by their paths. */
 const OWN_PATHS = OWN.filter((url) => url.startsWith("file:")).map((url) => fileURLToPath(url));
 const TYPESCRIPT = /\.[cm]?ts$/;

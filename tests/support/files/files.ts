@@ -1,9 +1,9 @@
 /** Temporary folders, and reading a source without a cluster, for the tests of storage and file formats. */
 
-import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../../bag/formats/common/format.ts";
-import { sinkOf, sourceOf } from "../../../bag/formats/options.ts";
-import { cutSplit, planSplits, readSplit } from "../../../bag/formats/read.ts";
-import { writePart } from "../../../bag/formats/write.ts";
+import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../../formats/common/format.ts";
+import { sinkOf, sourceOf } from "../../../formats/options.ts";
+import { cutSplit, planSplits, readSplit } from "../../../formats/read.ts";
+import { writePart } from "../../../formats/write.ts";
 
 /** A temporary folder that is deleted when it is disposed. */
 export class Folder implements Disposable {

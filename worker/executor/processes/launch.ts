@@ -49,13 +49,16 @@ export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "sta
 /** Milliseconds to wait before retrying after the system failed to spawn a process. */
 const REFUSED_MS = 1000;
 
-/** The folders of this package with the code that a Bag's tasks load. Sandboxed tasks may read them. */
-const BAG_FOLDERS: readonly URL[] = [
+/** The folders of this package with the code that Bags and Tables load. Sandboxed tasks may read them. */
+const COLLECTION_FOLDERS: readonly URL[] = [
   "bag",
+  "collection",
+  "formats",
   "internal",
   "protocol",
   "runtime/memory",
   "storage",
+  "table",
   ...IS_COMPILED ? ["vendor"] : [],
 ]
   .map((name) => new URL(`${name}/`, PACKAGE));
@@ -123,7 +126,7 @@ export function denoArguments(
     // task starts could read data that other tasks have stored.
     ...isolatesStorage ? [`--location=http://${crypto.randomUUID()}.invalid`] : [],
     ...permissionFlags(permissions, ownHost),
-    ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(BAG_FOLDERS)],
+    ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`, ...readFlags(COLLECTION_FOLDERS)],
     ...read !== true ? [sandboxEntry(entry)] : main === undefined ? [entry] : [`--preload=${entry}`, main],
     JSON.stringify({ ...given, ownHost, ownFolder }),
   ];

@@ -44,7 +44,7 @@ import {
   type Located,
   prepareImport,
 } from "./import_function.ts";
-import { importBagFunction, importOwnExport } from "./bag_function.ts";
+import { COLLECTIONS, importCollectionFunction, importOwnExport } from "./package_functions.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
 import { localCode, type RelocatedSource } from "./local_code.ts";
 import { previewOf } from "./preview_function.ts";
@@ -293,7 +293,7 @@ const classesByHash = new Map<string, TaskFunction>();
 async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
   const fields = decodeBody(body);
   if (fields["kind"] === "module") return memberOf(await importerOf(fields)(), fields);
-  if (fields["kind"] === "bag") return await importBagFunction(fields);
+  if (COLLECTIONS.has(fields["kind"])) return await importCollectionFunction(fields);
   if (fields["kind"] === "closure") return await loadClosure(fields, (part) => loadPart(part, checks));
   if (fields["kind"] === "own") return memberOf(await importOwnExport(fields), fields);
   if (fields["kind"] === "member") return await loadMember(fields, checks);

@@ -1,0 +1,138 @@
+/**
+ * The form in which rows wait between tasks. A *piece* is a byte array of *chunks*. Each chunk has the number
+ * of the partition that it goes to, its length, and a serialized batch of rows. So the middle stages of a
+ * shuffle move rows without decoding them, and the last one decodes a batch at a time.
+ */
+
+import { taskMemory } from "../../runtime/memory/task_memory.ts";
+import { bytesText } from "../../internal/units.ts";
+import { concatenate } from "../../internal/bytes.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
+import type { Piece, Skipped } from "./contract.ts";
+
+/** Maximum number of rows in a batch that this package makes. */
+export const BATCH_ROWS = 1024;
+
+/** Bytes before the content of a chunk: its target and its length, as 32-bit integers. */
+const HEADER_BYTES = 8;
+
+/** The content of a chunk. */
+export interface Batch {
+  readonly rows: unknown[];
+  /** In a shuffle: the key of each row. */
+  readonly keys?: unknown[];
+  /** In the shuffle of `reduceBy`: whether the totals may count `initial` twice (`neutrality.ts`). */
+  readonly isSuspect?: boolean;
+  /** Counts that travel with the rows, so that they reach the client although tasks may run twice. */
+  readonly skipped?: Skipped;
+}
+
+/** A serialized batch, with the partition that it goes to. */
+export interface Chunk {
+  readonly target: number;
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * Serializes a value into bytes of its own.
+ *
+ * @param name Name of the value in errors.
+ * @throws {SerializationError} If the value can't be serialized.
+ */
+export function toBytes(value: unknown, name: string): Uint8Array {
+  const { header, frames } = serializeValue(value, name);
+  return encodeMsgpack([header, frames]);
+}
+
+/** Returns a new copy of the value that {@linkcode toBytes} serialized. */
+export function fromBytes(bytes: Uint8Array): unknown {
+  const [header, frames] = decodeMsgpack(bytes) as [SerializedHeader, Uint8Array[]];
+  return deserializeValue(new Serialized(header, frames.map((frame) => new Uint8Array(frame))));
+}
+
+/** Serializes a batch. */
+export function chunkOf(batch: Batch, target = 0): Chunk {
+  return { target, bytes: toBytes(batch, "bag") };
+}
+
+/** Serializes any number of rows. */
+export function chunksOfRows(rows: readonly unknown[], target = 0): Chunk[] {
+  return Array.from(inBatches(rows), (batch) => chunkOf({ rows: batch }, target));
+}
+
+/** Yields consecutive parts of an array. */
+export function* inBatches(rows: readonly unknown[]): Generator<unknown[]> {
+  for (let start = 0; start < rows.length; start += BATCH_ROWS) yield rows.slice(start, start + BATCH_ROWS);
+}
+
+/** Concatenates chunks. */
+export function pieceOf(chunks: readonly Chunk[]): Piece {
+  const size = chunks.reduce((size, { bytes }) => size + HEADER_BYTES + bytes.length, 0);
+  checkMemory(size);
+  const piece = new Uint8Array(size);
+  const view = new DataView(piece.buffer);
+  let at = 0;
+  for (const { target, bytes } of chunks) {
+    view.setUint32(at, target, true);
+    view.setUint32(at + 4, bytes.length, true);
+    piece.set(bytes, at + HEADER_BYTES);
+    at += HEADER_BYTES + bytes.length;
+  }
+  return piece;
+}
+
+/**
+ * Divides chunks into pieces by their targets, and keeps their order.
+ *
+ * @param bounds Piece `i` gets the targets from `bounds[i]` up to `bounds[i + 1]`.
+ */
+export function packPieces(chunks: Iterable<Chunk>, bounds: readonly number[]): Piece[] {
+  const byPiece = Map.groupBy(chunks, ({ target }) => bounds.findLastIndex((bound) => bound <= target));
+  return bounds.slice(1).map((_, i) => pieceOf(byPiece.get(i) ?? []));
+}
+
+/** Yields the chunks of pieces, as views of them. */
+export function* chunksIn(pieces: readonly Piece[]): Generator<Chunk> {
+  for (const piece of pieces) {
+    const view = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
+    for (let at = 0; at < piece.length;) {
+      const end = at + HEADER_BYTES + view.getUint32(at + 4, true);
+      yield { target: view.getUint32(at, true), bytes: piece.subarray(at + HEADER_BYTES, end) };
+      at = end;
+    }
+  }
+}
+
+/** Yields the chunks of a piece that arrives in parts, each as a piece of its own. */
+export async function* piecesIn(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Piece> {
+  let [held, size, needed]: [Uint8Array[], number, number] = [[], 0, HEADER_BYTES];
+  for await (const part of parts) {
+    held.push(part);
+    if ((size += part.length) < needed) continue;
+    let rest = concatenate(held);
+    const lengthOf = () => HEADER_BYTES + new DataView(rest.buffer, rest.byteOffset).getUint32(4, true);
+    while (rest.length >= (needed = rest.length < HEADER_BYTES ? HEADER_BYTES : lengthOf())) {
+      yield rest.subarray(0, needed);
+      rest = rest.subarray(needed);
+    }
+    [held, size] = [[rest], rest.length];
+  }
+  if (size > 0) throw new Error("The staged rows of a Bag are incomplete");
+}
+
+/**
+ * Lets the thread collect its garbage before `nbytes` more are allocated for rows.
+ *
+ * @throws {RangeError} If the task would get its worker killed.
+ */
+export function checkMemory(nbytes: number): void {
+  taskMemory.check(nbytes, describeRows);
+}
+
+function describeRows(heldBytes: number): string {
+  return `one partition of its Bag takes ${bytesText(heldBytes)} or more (a key has too many rows; or ` +
+    "blockSize is too high; or mapPartitions, persist, cache, rate or timeout keeps a compressed file or a " +
+    "row group in one partition)";
+}

@@ -1,0 +1,160 @@
+/** Columns in the names of folders, such as `year=2024/`, as Hive, Spark, pyarrow and DuckDB write them. */
+
+import type { FileInfo } from "../storage/storage.ts";
+import { BadValue, nameSearch } from "./common/columns.ts";
+import { converterOf } from "./csv/csv_values.ts";
+import type { ColumnType, ColumnValues, Source } from "./common/format.ts";
+import { BadFileError, type FileColumn, quoted } from "./common/reader.ts";
+import { BadRowError, typeName } from "./common/writer.ts";
+
+/** Matches the name of such a folder. */
+export const HIVE_FOLDER = /^([^=]+)=([^=]*)$/;
+const NULL = "__HIVE_DEFAULT_PARTITION__";
+/** The type in which the text is read, for each type of a column that does not stay text. */
+const PLAIN_TYPES: Readonly<Record<string, keyof ColumnValues>> = {
+  number: "number",
+  int32: "number",
+  bigint: "bigint",
+  boolean: "boolean",
+  date: "date",
+  day: "date",
+};
+
+/** A file, with the text of each column in its path; `null` for a missing value. */
+export interface HiveFile {
+  readonly file: FileInfo;
+  readonly texts: ReadonlyMap<string, string | null>;
+  /** The types that the file's manifest gives these columns. */
+  readonly types: Readonly<Record<string, keyof ColumnValues>> | undefined;
+}
+
+/** Returns the columns in the folders of a path with slashes. */
+export function textsIn(path: string): Map<string, string | null> {
+  const texts = new Map<string, string | null>();
+  for (const folder of path.includes("=") ? path.split("/").slice(0, -1) : []) {
+    const [, name, text = ""] = HIVE_FOLDER.exec(folder) ?? [];
+    if (name !== undefined) texts.set(decoded(name), text === NULL || text === "NULL" ? null : decoded(text));
+  }
+  return texts;
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text; // such as "50%"
+  }
+}
+
+/** Returns the columns that a file's folders give, under the names that rows have for them. */
+export function folderColumnsOf(
+  { texts }: HiveFile,
+  { options: { columns } }: Source,
+): Map<string, string | null> {
+  if (columns === undefined || texts.size === 0) return new Map(texts);
+  const [search, values] = [nameSearch([...texts.keys()]), [...texts.values()]];
+  return new Map(
+    Object.keys(columns).flatMap((name) => search(name).slice(0, 1).map((i) => [name, values[i] ?? null])),
+  );
+}
+
+/**
+ * Returns a function that gives the values of a file's folders, for the columns that the file itself lacks. A
+ * column has one type in all files. The function throws a `BadFileError` if a value does not fit it.
+ */
+export function folderValues(
+  files: readonly HiveFile[],
+  source: Source,
+): (file: HiveFile, columns: readonly FileColumn[]) => Record<string, unknown> {
+  const { format, options } = source;
+  const names = [...new Set(files.flatMap((file) => [...folderColumnsOf(file, source).keys()]))];
+  const converters = new Map<string, Converter>();
+  return (file, columns) => {
+    const [texts, search] = [folderColumnsOf(file, source), nameSearch(columns.map(({ name }) => name))];
+    return Object.fromEntries(names.flatMap((name) => {
+      const own = columns[search(name)[0] ?? -1];
+      if (own?.isInFile === true || (own !== undefined && !texts.has(name))) return [];
+      if (!converters.has(name)) {
+        converters.set(
+          name,
+          textConverter(
+            own?.type ?? `${defaultType(name, files, format)}${format === "csv" ? "" : "?"}`,
+            options,
+          ),
+        );
+      }
+      const text = texts.get(name) ?? null;
+      const value = converters.get(name)?.(text);
+      if (!(value instanceof BadValue)) return [[own?.name ?? name, value]];
+      throw new BadFileError(
+        file.file,
+        undefined,
+        `${quoted(text ?? NULL)} in the folder ${quoted(name)} ${value.message}`,
+      );
+    }));
+  };
+}
+
+type Converter = (text: string | null) => unknown;
+
+/** @param type A type of CSV, or the kind of one of Parquet. */
+function textConverter(type: string, { dateFormat, nulls }: Source["options"]): Converter {
+  const [base, mark] = [type.replace("?", ""), type.endsWith("?") ? "?" : ""];
+  const as = (plain: string): Converter => {
+    const convert = converterOf(`${plain}${mark}` as ColumnType, { decimal: ".", dateFormat, nulls });
+    return (text) => plain === "string" && text === "" ? text : convert(text ?? "");
+  };
+  if (!base.startsWith("timestamp")) return as(PLAIN_TYPES[base] ?? "string");
+  const toDate = as("date");
+  return (text) => {
+    if (text !== null && /^-?\d+$/.test(text)) return BigInt(text);
+    const [date, fraction = ""] = [toDate(text), /:\d\d\.\d{3}(\d{1,6})/.exec(text ?? "")?.[1]];
+    return date instanceof Date
+      ? BigInt(date.getTime()) * 1_000_000n + BigInt(fraction.padEnd(6, "0"))
+      : date;
+  };
+}
+
+/** Returns the type of a column without `columns`. For Parquet, that is DuckDB's. */
+function defaultType(name: string, files: readonly HiveFile[], format: Source["format"]): keyof ColumnValues {
+  if (format === "csv") return "string";
+  const having = files.filter(({ texts }) => (texts.get(name) ?? null) !== null);
+  const [written, other] = new Set(having.map(({ types }) => types?.[name]));
+  if (
+    written !== undefined && having.every(({ types }) => types?.[name] !== undefined) && other === undefined
+  ) return written;
+  const all = (pattern: RegExp) => having.every(({ texts }) => pattern.test(texts.get(name) as string));
+  if (format !== "parquet") return all(/^(?:0|-?[1-9]\d{0,14})$/) ? "number" : "string";
+  if (all(/^(?:0|-?[1-9]\d{0,17})$/)) return "bigint";
+  return all(/^\d{4}-(?:0[1-9]|1[0-2])-[0-3]\d(?:[ T]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/) ? "date" : "string";
+}
+
+/**
+ * Returns the name of the folder for a value of a column, and the type of the value.
+ *
+ * @throws {BadRowError} If the value has no such text.
+ */
+export function folderOf(
+  name: string,
+  value: unknown,
+): [folder: string, type: keyof ColumnValues | undefined] {
+  const named = (text: string) => `${encoded(name)}=${text}`;
+  if (value === null || value === undefined) return [named(NULL), undefined];
+  if (value instanceof Date && !Number.isNaN(value.getTime())) {
+    return [named(encoded(value.toISOString().replace("T00:00:00.000Z", ""))), "date"];
+  }
+  const type = typeof value;
+  if (
+    type === "number" || type === "bigint" || type === "boolean" ||
+    type === "string" && String(value).isWellFormed()
+  ) {
+    // Escape the first letter of text that would be read as null.
+    const text = encoded(String(value)).replace(/^N(?=ULL$)/, "%4E").replace(/^_(?=_HIVE_DEFAULT)/, "%5F");
+    return [named(text), type];
+  }
+  throw new BadRowError(`a folder can't be named after ${typeName(value)}, in the column ${quoted(name)}.`);
+}
+
+function encoded(text: string): string {
+  return encodeURIComponent(text).replaceAll("*", "%2A");
+}

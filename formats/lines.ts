@@ -1,0 +1,94 @@
+/** Reads the formats that have one record per line: text and NDJSON. */
+
+import { messageOf } from "../internal/errors.ts";
+import { displayUrl, type Storage } from "../storage/storage.ts";
+import type { SkippedRow, Split } from "./common/format.ts";
+import { parseJson } from "./common/json.ts";
+import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
+import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
+import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
+
+const MAX_LINE_BYTES = 16 * 1024 * 1024;
+
+/** Reads lines, without their line ends. Empty lines are rows too. */
+export const textReader: Reader = {
+  plan: async (request) => blocksOf(request, (await sampleOf(request)).layout),
+
+  cut,
+
+  async *read(storage, split, onSkip) {
+    for await (const lines of linesOf(open(storage, split, onSkip), split)) {
+      yield lines.filter((line) => line !== undefined).map((line) =>
+        line.endsWith("\r") ? line.slice(0, -1) : line
+      );
+    }
+  },
+};
+
+/** Reads one JSON value per line, and ignores blank lines. */
+export const ndjsonReader: Reader = {
+  async plan(request) {
+    const sample = await sampleOf(request);
+    refuseWebPage(request.file, sample);
+    const start = sample.bytes.toString("latin1");
+    const isLoneArray = /\.json(?:\.gz|\.zst)?$/i.test(displayUrl(request.file.url)) &&
+      /^\[[^\r\n]*$/.test(start.trim());
+    // With `badRows: "skip"`, the lines of an indented document that happen to be JSON would become rows.
+    if (isLoneArray || /^\s*([[{]\s*[\r\n]|\[\s*\{.*\},\s*[\r\n])/.test(start)) {
+      const reason = "the file is one JSON document, not a value per line. For an array, use readJson.";
+      throw new BadFileError(request.file, undefined, reason);
+    }
+    return blocksOf(request, sample.layout);
+  },
+
+  cut,
+
+  async *read(storage, split, onSkip) {
+    const text = open(storage, split, onSkip);
+    for await (const lines of linesOf(text, split)) {
+      const rows: unknown[] = [];
+      for (let index = 0; index < lines.length; index++) {
+        const line = lines[index]?.trim() ?? ""; // also removes the BOM of a concatenated file
+        if (line === "") continue;
+        try {
+          rows.push(parseJson(line));
+        } catch (error) {
+          await text.badRow(text.line + index, `the line is not JSON (${messageOf(error)}).`);
+        }
+      }
+      yield rows;
+    }
+  },
+};
+
+function sampleOf(request: PlanRequest): Promise<Sample> {
+  return sampleText(request, request.options.maxRecordSize ?? MAX_LINE_BYTES);
+}
+
+function open(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): TextSplit {
+  return new TextSplit(storage, split, finderOf(split), onSkip);
+}
+
+function cut(storage: Storage, split: Split, size: number): AsyncGenerator<Cut> {
+  return cutText(storage, split, size, finderOf(split));
+}
+
+function finderOf({ layout }: Split): BoundaryFinder {
+  return (window) => window.indexOf((layout as TextLayout).newline) + 1 || -1;
+}
+
+/** Yields the lines of each piece, with `undefined` for one that was skipped for its invalid bytes. */
+async function* linesOf(text: TextSplit, split: Split): AsyncGenerator<(string | undefined)[]> {
+  const layout = split.layout as TextLayout;
+  for await (const piece of text.pieces()) {
+    const lines: (string | undefined)[] = piece.split(layout.newline);
+    lines.pop();
+    for (const index of piece.isWellFormed() ? [] : lines.keys()) {
+      if (lines[index]?.isWellFormed()) continue;
+      lines[index] = undefined;
+      await text.badRow(text.line + index, invalidText(layout));
+    }
+    yield lines;
+    text.line += lines.length;
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * The hidden file that says what a writer has put into a folder, or into one file. `docs/files.md` has its
+ * format. Every later release must read it.
+ */
+
+import type { FileInfo, Storage } from "../storage/storage.ts";
+import type { ColumnValues } from "./common/format.ts";
+import { BadFileError } from "./common/reader.ts";
+
+/** The name of a folder's manifest. That of a single file is `.NAME` followed by this. */
+export const MANIFEST = ".dask-manifest";
+
+/** The output of one job. Paths are relative to the manifest's folder, with slashes. */
+export interface Manifest {
+  /** The id of the job. */
+  readonly job: string;
+  /** False while the job replaces files, and after it has failed to. */
+  readonly isComplete: boolean;
+  readonly parts: readonly string[];
+  /** The CSV files in which formulas are escaped. */
+  readonly escaped: readonly string[];
+  /** The types of the columns that are stored in the names of folders. */
+  readonly folderTypes?: Readonly<Record<string, keyof ColumnValues>>;
+}
+
+/** Divides a path or URL into its folder, with the final separator, and its name. */
+export function splitUrl(url: string): [folder: string, name: string] {
+  const at = Math.max(url.lastIndexOf("/"), /^[a-z]:\\|^\\\\/i.test(url) ? url.lastIndexOf("\\") : -1) + 1;
+  return [url.slice(0, at), url.slice(at)];
+}
+
+/** Returns where the manifest of a single file is. */
+export function manifestOfFile(url: string): string {
+  const [folder, name] = splitUrl(url);
+  return `${folder}.${name}${MANIFEST}`;
+}
+
+/** @throws {BadFileError} If the file is damaged, or of a later format. */
+export async function readManifest(storage: Storage, file: FileInfo): Promise<Manifest> {
+  const text = new TextDecoder().decode(await storage.readBytes(file));
+  const fields: Record<string, unknown> = Object(await Promise.try(() => JSON.parse(text)).catch(() => {}));
+  const isList = (paths: unknown) => Array.isArray(paths) && paths.every((path) => typeof path === "string");
+  if (fields["format"] === 1 && isList(fields["parts"]) && isList(fields["escaped"])) {
+    return fields as unknown as Manifest;
+  }
+  const reason = "the list of a Bag's output is damaged, or was written by a later release. Delete it, and " +
+    "write the folder again with { overwrite: true }.";
+  throw new BadFileError(file, undefined, reason);
+}
+
+/**
+ * Writes a manifest atomically.
+ *
+ * @param like The file whose mode it gets, if that exists.
+ */
+export function writeManifest(storage: Storage, url: string, manifest: Manifest, like = url): Promise<void> {
+  return storage.write(url, [new TextEncoder().encode(`${JSON.stringify({ format: 1, ...manifest })}\n`)], {
+    like,
+  });
+}
