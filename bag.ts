@@ -23,7 +23,11 @@ export {
   type Rows,
   type Score,
   type ShuffleOptions,
+  type SortKey,
+  type SortOptions,
 } from "./bag/bag.ts";
+export type { BatchOptions, StepOptions } from "./bag/step_options.ts";
+export type { FailedRow } from "./collection/failed_rows.ts";
 export type {
   Columns,
   ColumnType,

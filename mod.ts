@@ -71,7 +71,7 @@ export {
   type WaitForManyOptions,
 } from "./client/futures/wait_and_as_completed.ts";
 export { progress, progressOf, type ProgressOptions } from "./client/futures/progress.ts";
-export type { ProgressReport, TaskCounts } from "./client/futures/progress_report.ts";
+export type { ProgressReport, StepProgress, TaskCounts } from "./client/futures/progress_report.ts";
 export {
   FunctionLoadError,
   KilledWorker,

@@ -7,7 +7,7 @@ import { type AnyFunction, fixedValue } from "../client/functions/function_sourc
 import { withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
-import { FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
+import { BOOLEAN, FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type {
   Sink,
@@ -19,9 +19,14 @@ import { sinkOf } from "../formats/options.ts";
 import { Job, JOB_OPTIONS, type JobOptions } from "../collection/job.ts";
 import { writeOutput, type Written } from "../collection/output.ts";
 import { lastStage, type Plan } from "./plans.ts";
-import { partitionRows, persistedPieces } from "./results.ts";
+import { withLimitedStep } from "./limited_steps.ts";
+import { finishedPieces, partitionRows } from "./results.ts";
+import { inWholeBatches } from "./slices.ts";
+import { sorted } from "./sort.ts";
+import { type BatchOptions, plannedStep, type StepOptions } from "./step_options.ts";
 import {
   aggregated,
+  concatenated,
   inBlocks,
   passes,
   repartitioned,
@@ -33,16 +38,22 @@ import {
 } from "./stages.ts";
 import type { Folded, Scored } from "./tasks/aggregates.ts";
 import type { Output, Piece } from "../collection/tasks/contract.ts";
-import type { Aggregate, Fold, Keying, Start, UserFunction } from "./tasks/pass.ts";
+import type { Aggregate, Fold, FunctionStep, Keying, Start, UserFunction } from "./tasks/pass.ts";
 import { fromBytes, toBytes } from "../collection/tasks/pieces.ts";
 import { writerOf } from "./writers.ts";
 import type { Submitter } from "../client/client.ts";
 
-/** What the function of `flatMap` or `mapPartitions` returns. */
+/** What the function of `flatMap`, `mapBatches` or `mapPartitions` returns. */
 export type Rows<T> = Iterable<T> | AsyncIterable<T> | PromiseLike<Iterable<T> | AsyncIterable<T>>;
 
 /** What `topK` can rank by. */
 export type Score = number | bigint | string | Date;
+
+/**
+ * What `sortBy` can sort by. Strings are compared by their UTF-16 code units, as with `<`, and arrays item by
+ * item. `null`, `undefined`, `NaN` and invalid dates come last.
+ */
+export type SortKey = Score | boolean | null | undefined | readonly SortKey[];
 
 /** Options of the operations by key. */
 export interface ShuffleOptions {
@@ -59,9 +70,18 @@ export interface JoinOptions extends ShuffleOptions {
   how?: "inner" | "left";
 }
 
+/** Options of {@linkcode Bag.sortBy}. */
+export interface SortOptions extends ShuffleOptions {
+  /** Whether the highest key comes first. Default: false. */
+  descending?: boolean;
+}
+
 /** Options of {@linkcode Bag.values}. */
 export interface IterateOptions extends Omit<JobOptions, "progress"> {
-  /** Maximum number of partitions that are computed ahead of the loop. Default: 8. */
+  /**
+   * Maximum number of partitions that are computed ahead of the loop. Default: 8, or after a step with a
+   * `rate` or a `concurrency` as many as fill that.
+   */
   prefetch?: number;
 }
 
@@ -76,6 +96,7 @@ export const PARTITIONS: Validator = whole(1, 1_000_000);
 
 const SHUFFLE_OPTIONS: Validators<ShuffleOptions> = { partitions: PARTITIONS };
 const JOIN_OPTIONS: Validators<JoinOptions> = { ...SHUFFLE_OPTIONS, how: oneOf("inner", "left") };
+const SORT_OPTIONS: Validators<SortOptions> = { ...SHUFFLE_OPTIONS, descending: BOOLEAN };
 const { progress: _, ...QUIET_OPTIONS } = JOB_OPTIONS;
 const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, prefetch: whole(1) };
 
@@ -118,22 +139,58 @@ export class Bag<out T> implements AsyncIterable<T> {
     };
   }
 
-  /** Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time. */
-  map<U>(fn: (row: T) => U): Bag<Awaited<U>> {
-    return this.#step("map", fn);
+  /**
+   * Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time, unless it
+   * has a `concurrency` or a `rate`. The rows keep their order in any case.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   * import { from } from "jsr:@dask/distributed/bag";
+   *
+   * await using client = await Client.connect();
+   * const pages = from(client, ["data:,a", "data:,b"])
+   *   .map(async (url) => await (await fetch(url)).text(), { concurrency: 50, rate: "100/s", retries: 3 });
+   * console.log(await pages.toArray()); // [ "a", "b" ]
+   * ```
+   *
+   * @throws {TypeError | RangeError} If an option is unknown or has an invalid value.
+   */
+  map<U>(fn: (row: T) => U, options?: StepOptions<T>): Bag<Awaited<U>> {
+    return this.#step("map", fn, options);
   }
 
   /** Keeps the rows that are of the type that `fn` tests for. */
-  filter<U extends T>(fn: (row: T) => row is U): Bag<U>;
+  filter<U extends T>(fn: (row: T) => row is U, options?: StepOptions<T>): Bag<U>;
   /** Keeps the rows for which `fn` returns, or resolves to, a truthy value. */
-  filter(fn: (row: T) => unknown): Bag<T>;
-  filter(fn: (row: T) => unknown): Bag<T> {
-    return this.#step("filter", fn);
+  filter(fn: (row: T) => unknown, options?: StepOptions<T>): Bag<T>;
+  filter(fn: (row: T) => unknown, options?: StepOptions<T>): Bag<T> {
+    return this.#step("filter", fn, options);
   }
 
-  /** Replaces each row by the rows that `fn` returns. Returning a string is an error. */
-  flatMap<U>(fn: (row: T) => Rows<U>): Bag<U> {
-    return this.#step("flatMap", fn);
+  /**
+   * Replaces each row by the rows that `fn` returns. Returning a string is an error. With options, reading
+   * these rows is part of the call, so those of one call must fit into memory.
+   */
+  flatMap<U>(fn: (row: T) => Rows<U>, options?: StepOptions<T>): Bag<U> {
+    return this.#step("flatMap", fn, options);
+  }
+
+  /**
+   * Replaces each batch of `options.size` rows by the rows that `fn` returns for it, which may be any number.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   * import { from } from "jsr:@dask/distributed/bag";
+   *
+   * await using client = await Client.connect();
+   * const joined = from(client, ["a", "b", "c"]).mapBatches((words) => [words.join("+")], { size: 2 });
+   * console.log(await joined.toArray()); // [ "a+b", "c" ]
+   * ```
+   *
+   * @throws {TypeError | RangeError} If `size` is missing, or an option is unknown or has an invalid value.
+   */
+  mapBatches<U>(fn: (rows: T[]) => Rows<U>, options: BatchOptions<T>): Bag<U> {
+    return this.#step("mapBatches", fn, options);
   }
 
   /** Replaces the rows of each partition, which may be none, by the rows that `fn` returns. */
@@ -213,7 +270,11 @@ export class Bag<out T> implements AsyncIterable<T> {
       if (other.partitions.length === 1 && partitions === undefined) {
         const table = passes<Piece>(job, other, "join", { kind: "table", ...ofRight });
         return {
-          ...withStep(stage, { kind: "lookUp", ...ofLeft, keepsUnmatched }),
+          ...withStep(stage, {
+            step: { kind: "lookUp", ...ofLeft, keepsUnmatched },
+            settings: { label: "join" },
+            onFailedRow: undefined,
+          }),
           partitions: stage.partitions.map((one) => ({ ...one, tables: [...one.tables ?? [], ...table] })),
         };
       }
@@ -226,6 +287,26 @@ export class Bag<out T> implements AsyncIterable<T> {
       }));
       return stageOf("join", both, { kind: "pairs", keepsUnmatched });
     }, right.#plan);
+  }
+
+  /**
+   * Sorts the rows by their keys. Rows with equal keys keep their order, also with `descending`. The Bag may be
+   * larger than memory. Keys of different types, such as numbers and strings, fail the job with a `TypeError`.
+   */
+  sortBy(key: (row: T) => SortKey, options: SortOptions = {}): Bag<T> {
+    const keyOf = sendable("Bag.sortBy", "key", key);
+    checkOptions("Bag.sortBy", options, SORT_OPTIONS);
+    const { descending, partitions } = options;
+    return this.#then((job, stage) => sorted(job, stage, keyOf, descending ? -1 : 1, partitions));
+  }
+
+  /** Appends the rows of other Bags, in order. The result has the task options of this Bag. */
+  concat<const U extends readonly unknown[]>(...others: { [I in keyof U]: Bag<U[I]> }): Bag<T | U[number]> {
+    const plans = others.map((other) => {
+      checkArgument("Bag.concat", "other", other, BAG);
+      return other.#plan;
+    });
+    return this.#then((job, ...stages) => concatenated(job, stages), ...plans);
   }
 
   /** Merges or divides partitions until there are `count`. The rows keep their order. */
@@ -241,11 +322,12 @@ export class Bag<out T> implements AsyncIterable<T> {
   async persist(options: JobOptions = {}): Promise<PersistedBag<T>> {
     // Later jobs may look at its partitions.
     const kept = new Bag(this.#submitter, { ...this.#plan, showsPartitions: true });
-    const { futures, size, packs } = await kept.#run("Bag.persist", options, async (job, stage) => ({
-      futures: await persistedPieces(job, stage),
-      size: stage.size,
-      packs: job.packs,
-    }));
+    const { futures, packs, ...facts } = await kept.#run("Bag.persist", options, async (job, stage) => {
+      const { pieces } = await finishedPieces(job, stage);
+      await job.checkRows();
+      job.disown(pieces);
+      return { futures: pieces, packs: job.packs, size: stage.size, slicesAtOnce: stage.slicesAtOnce };
+    });
     let isReleased = false;
     const release = () => {
       isReleased = true;
@@ -254,7 +336,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     const bag = newBag<T>(this.#submitter, (job) => {
       if (isReleased) throw wrongArgument("Cannot run a Bag whose persisted rows have been released");
       for (const [id, pack] of packs) job.packs.set(id, pack);
-      return { ...stageOf("persisted", futures.map((future) => ({ pieces: [future] }))), size };
+      return { ...stageOf("persisted", futures.map((future) => ({ pieces: [future] }))), ...facts };
     });
     return Object.assign(bag, { release, [Symbol.dispose]: release });
   }
@@ -320,9 +402,8 @@ export class Bag<out T> implements AsyncIterable<T> {
     using job = new Job(this.#submitter, options);
     try {
       const stage = await lastStage(job, this.#plan);
-      for await (const rows of partitionRows(job, stage, Infinity, options.prefetch ?? 8)) {
-        yield* rows as T[];
-      }
+      const { prefetch = stage.slicesAtOnce ?? 8 } = options;
+      for await (const rows of partitionRows(job, stage, Infinity, prefetch)) yield* rows as T[];
       await job.finishReading();
     } catch (error) {
       await job.explainFailure();
@@ -378,9 +459,13 @@ export class Bag<out T> implements AsyncIterable<T> {
     return new Bag(this.#submitter, { inputs: [this.#plan, ...others], pure: this.#plan.pure, build });
   }
 
-  #step<U>(kind: "map" | "filter" | "flatMap" | "mapPartitions", given: AnyFunction): Bag<U> {
-    const fn = sendable(`Bag.${kind}`, "fn", given);
-    const next = this.#then<U>((_, stage) => withStep(stage, { kind, fn }));
+  #step<U>(kind: FunctionStep["kind"], fn: AnyFunction, options?: StepOptions<never>): Bag<U> {
+    const planned = plannedStep(kind, sendable(`Bag.${kind}`, "fn", fn), options);
+    const { limit, step: { size } } = planned;
+    const next = this.#then<U>(async (job, stage) => {
+      if (limit !== undefined) return await withLimitedStep(job, stage, planned, limit);
+      return withStep(size === undefined ? stage : await inWholeBatches(job, stage, size), planned);
+    });
     return new Bag(this.#submitter, { ...next.#plan, showsPartitions: kind === "mapPartitions" });
   }
 

@@ -2,7 +2,7 @@
 
 import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Job } from "../collection/job.ts";
-import { computed, type Stage } from "./stages.ts";
+import { shared, type Stage } from "./stages.ts";
 
 /** How a Bag is made. */
 export interface Plan {
@@ -35,7 +35,7 @@ export function lastStage(job: Job, last: Plan): Promise<Stage> {
     const inputs: Stage[] = [];
     for (const input of plan.inputs) inputs.push(built.get(input) ?? await build(input));
     const own = { ...await plan.build(job, ...inputs), isPure: plan.pure === true };
-    const stage = uses.get(plan) === 1 ? own : { ...await computed(job, own), isPure: own.isPure };
+    const stage = uses.get(plan) === 1 ? own : { ...await shared(job, own), isPure: own.isPure };
     built.set(plan, stage);
     return stage;
   };

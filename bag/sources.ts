@@ -14,7 +14,8 @@ import type {
 } from "../formats/common/format.ts";
 import { sourceOf } from "../formats/options.ts";
 import type { ParquetColumns, ParquetRow } from "../formats/common/parquet_columns.ts";
-import { runsOf } from "../collection/shuffle.ts";
+import { located, type Origin, sliceOf } from "../formats/common/row_places.ts";
+import { boundsOf } from "../collection/shuffle.ts";
 import { submitterOf } from "../collection/submitter.ts";
 import { stageOf } from "./stages.ts";
 import { chunksOfRows, pieceOf } from "../collection/tasks/pieces.ts";
@@ -33,6 +34,7 @@ export interface FromOptions {
 
 const FROM_OPTIONS: Validators<FromOptions> = { partitions: PARTITIONS };
 const DEFAULT_PARTITIONS_MAX = 32;
+const ITEMS: Origin = { path: "the items of from()", unit: "index" };
 
 /**
  * Returns a Bag of copies of `items`. They travel through the scheduler with each job, so read large data
@@ -54,10 +56,12 @@ export function from<T>(client: Submitter, items: Iterable<T>, options: FromOpti
   checkOptions("from", options, FROM_OPTIONS);
   const rows = listFrom("from", "an array or another iterable of items", items);
   const { partitions = Math.min(Math.max(rows.length, 1), DEFAULT_PARTITIONS_MAX) } = options;
-  const stage = stageOf(
-    "from",
-    runsOf(rows, partitions).map((run) => ({ pieces: [pieceOf(chunksOfRows(run))] })),
-  );
+  const all = located([...rows], (index) => [ITEMS, index]);
+  const bounds = boundsOf(0, rows.length, partitions);
+  const runs = bounds.slice(1).map((end, i) => sliceOf(all, bounds[i] as number, end));
+  const pieces = runs.map((run) => pieceOf(chunksOfRows(run)));
+  const counts = runs.map(({ length }, i) => ({ rows: length, bytes: pieces[i]?.length ?? 0 }));
+  const stage = { ...stageOf("from", pieces.map((piece) => ({ pieces: [piece] }))), counts };
   return newBag(submitter, () => stage);
 }
 

@@ -4,8 +4,8 @@
  */
 
 import type { Delayed } from "../client/graph/delayed.ts";
+import { delayedIn } from "../client/graph/graph.ts";
 import { joinLabels } from "../client/functions/function_labels.ts";
-import { labelOfValue } from "../client/functions/function_source.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
 import type { Job } from "../collection/job.ts";
 import {
@@ -16,20 +16,45 @@ import {
   runsOf,
   shuffleInRounds,
 } from "../collection/shuffle.ts";
+import type { PlannedStep } from "./step_options.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { Output, Pack, Piece } from "../collection/tasks/contract.ts";
-import type { Aggregate, End, Keying, Partition, Start, Step } from "./tasks/pass.ts";
+import type {
+  Aggregate,
+  End,
+  Keying,
+  Partition,
+  PassSettings,
+  Start,
+  Step,
+  StepSettings,
+} from "./tasks/pass.ts";
+
+/** A step that no task has run yet. */
+export type PendingStep = { readonly step: Step } & Pick<PlannedStep, "settings" | "onFailedRow">;
+
+/** The size of a partition. `bytes` is 0 if it is not known. */
+export interface Count {
+  readonly rows: number;
+  readonly bytes: number;
+}
 
 /** Partitions, with the work that is pending on each. */
 export interface Stage {
   /** The operation that made the partitions, for the names of tasks. */
   readonly name: string;
   readonly start: Start;
-  readonly steps: readonly Step[];
+  readonly steps: readonly PendingStep[];
   /** False if the Bag is not `pure`. Its tasks then aren't either, whatever the options of the job. */
   readonly isPure?: boolean;
   /** About how many bytes its rows have at most, if that is known. */
   readonly size?: number | undefined;
+  /** The size of each partition, if it is known. Failed rows are still counted. */
+  readonly counts?: readonly Count[] | undefined;
+  /** Whether `counts` are from before a filter. */
+  readonly mayHaveFewer?: boolean | undefined;
+  /** Set if the partitions are the slices of a limited step: how many must be open to use all of its limit. */
+  readonly slicesAtOnce?: number | undefined;
   /** At least one. */
   readonly partitions: readonly Partition<LaterPiece>[];
 }
@@ -39,6 +64,21 @@ export interface Stage {
  */
 const SHUFFLE_BYTES = 1024 * 1024;
 const SHUFFLE_WIDTH_MIN = 8;
+/** Number of slices that are worth a file, or a partition of a shuffle. */
+export const SLICES_PER_PARTITION = 32;
+
+const tasksOnDemand = new WeakSet<Delayed<unknown>>();
+
+/** Marks a task that only a few consecutive partitions take, so that a loop runs it when it nears them. */
+export function onDemand<T>(task: Delayed<T>): Delayed<T> {
+  tasksOnDemand.add(task);
+  return task;
+}
+
+/** Whether {@linkcode onDemand} has marked a task. */
+export function isOnDemand(task: Delayed<unknown>): boolean {
+  return tasksOnDemand.has(task);
+}
 
 /** Returns a stage without steps. */
 export function stageOf(
@@ -50,8 +90,15 @@ export function stageOf(
 }
 
 /** Returns `stage` with one more step. */
-export function withStep(stage: Stage, step: Step): Stage {
-  return { ...stage, steps: [...stage.steps, step], size: step.kind === "filter" ? stage.size : undefined };
+export function withStep(stage: Stage, pending: PendingStep): Stage {
+  const { kind } = pending.step;
+  return {
+    ...stage,
+    steps: [...stage.steps, pending],
+    size: kind === "filter" ? stage.size : undefined,
+    counts: kind === "map" || kind === "filter" ? stage.counts : undefined,
+    mayHaveFewer: stage.mayHaveFewer || kind === "filter",
+  };
 }
 
 /**
@@ -70,10 +117,13 @@ export async function inBlocks(job: Job, stage: Stage): Promise<Stage> {
  * Returns the default number of partitions after a shuffle of a stage: as many as before, unless they are
  * small.
  */
-export function shuffleWidth(job: Job, { partitions: { length }, size = Infinity }: Stage): number {
-  return job.keepsPartitions
-    ? length
-    : Math.min(length, Math.max(SHUFFLE_WIDTH_MIN, Math.ceil(size / SHUFFLE_BYTES)));
+export function shuffleWidth(
+  job: Job,
+  { partitions: { length }, size = Infinity, slicesAtOnce }: Stage,
+): number {
+  if (job.keepsPartitions && slicesAtOnce === undefined) return length;
+  const worthwhile = slicesAtOnce === undefined ? size / SHUFFLE_BYTES : length / SLICES_PER_PARTITION;
+  return Math.min(length, Math.max(SHUFFLE_WIDTH_MIN, Math.ceil(worthwhile)));
 }
 
 /** Makes the task of the partition at `index`. */
@@ -86,18 +136,58 @@ export type PassFunction<R> = (partition: Partition<LaterPiece>, index: number) 
  */
 export function passFunction<R>(
   job: Job,
-  { name: first, start, steps, isPure }: Stage,
+  stage: Stage,
   name: string,
+  end: End,
+  options?: TaskOptions,
+): PassFunction<R> {
+  const label = joinLabels([stage.name, ...stage.steps.map(({ settings }) => settings.label), name]);
+  return namedPass(job, stage, { name: `${stage.name}_${name}`, label, title: name }, end, options);
+}
+
+/** What the tasks of a pass are called. */
+interface PassNames {
+  /** The prefix of their keys. */
+  readonly name: string;
+  /** In job records and the dashboard. */
+  readonly label: string;
+  /** In progress reports, unless they have steps. */
+  readonly title: string;
+}
+
+/** Like {@linkcode passFunction}, with all names given. */
+export function namedPass<R>(
+  job: Job,
+  stage: Stage,
+  { name, label, title }: PassNames,
   end: End,
   options: TaskOptions = {},
 ): PassFunction<R> {
+  const [{ start, isPure }, steps] = [stage, stage.steps.map(({ step }) => step)];
+  const settings = settingsOf(job, stage);
+  const counted = settings.steps.filter((_, i) => steps[i]?.kind !== "lookUp").map(({ label }) => label);
+  const titles = settings.start === undefined ? counted : [settings.start, ...counted];
+  job.progress.describe(name, titles.length > 0 ? titles : [title]);
   const run = taskFunction("runPass", {
-    name: `${first}_${name}`,
-    label: joinLabels([first, ...steps.map((step) => "fn" in step ? labelOfValue(step.fn) : "join"), name]),
+    name,
+    label,
     shared: { start, steps, end },
+    settings,
     options: { ...job.passOptions, ...isPure === false && { pure: false }, ...options },
   });
-  return (partition, index) => run({ ...partition, index }) as Delayed<R>;
+  const usesIndex = end.kind === "write" || end.kind === "run" ||
+    steps.some(({ kind }) => kind === "mapPartitions");
+  return (partition, index) => run(usesIndex ? { ...partition, index } : partition) as Delayed<R>;
+}
+
+function settingsOf(job: Job, { name, start, steps, partitions }: Stage): PassSettings {
+  const makesRows = start.kind !== "rows" || partitions.some(({ pack }) => pack !== undefined);
+  return {
+    ...makesRows && { start: name },
+    steps: steps.map(({ settings, onFailedRow }): StepSettings =>
+      onFailedRow === undefined ? settings : { ...settings, handler: job.failedRows.expect(onFailedRow) }
+    ),
+  };
 }
 
 /** Returns a task for each partition of a stage. */
@@ -111,17 +201,66 @@ export function passes<R>(
   return stage.partitions.map(passFunction<R>(job, stage, name, end, options));
 }
 
-/** Returns a stage with the same rows, on which none of the user's functions is pending. */
-export async function computed(job: Job, stage: Stage): Promise<Stage> {
-  if (stage.start.kind === "rows" && stage.steps.length === 0) return stage;
+/** Whether a stage has its rows without running any of the user's functions. */
+function isPlain({ start, steps }: Stage): boolean {
+  return start.kind === "rows" && steps.length === 0;
+}
+
+/**
+ * Returns the pieces that have the rows of each partition.
+ *
+ * @param name The operation that needs them.
+ */
+export function piecesOf(job: Job, stage: Stage, name: string): (readonly LaterPiece[])[] {
+  const { partitions } = stage;
+  if (isPlain(stage) && partitions.every(({ pack }) => pack === undefined)) {
+    return partitions.map(({ pieces = [] }) => pieces);
+  }
+  return passes<Piece>(job, stage, name, { kind: "piece" }).map((piece) => [onDemand(piece)]);
+}
+
+/** Returns a stage with the same rows, for several uses. They run none of the user's functions again. */
+export async function shared(job: Job, stage: Stage): Promise<Stage> {
+  const { counts, mayHaveFewer, slicesAtOnce } = stage;
+  const inputs = [...delayedIn(stage.partitions)];
+  // Slices get a pass too, whose rows are compared after a loss, so that all uses see the same.
+  if (isPlain(stage) && !inputs.some(isOnDemand)) {
+    for (const input of inputs) job.sharedTasks.push(input);
+    return stage;
+  }
   const pieces = passes<Piece>(job, await inBlocks(job, stage), "shared", { kind: "piece" });
-  return stageOf("shared", pieces.map((piece) => ({ pieces: [piece] })));
+  for (const piece of pieces) job.sharedTasks.push(piece);
+  return {
+    ...stageOf("shared", pieces.map((piece) => ({ pieces: [piece] }))),
+    counts,
+    mayHaveFewer,
+    slicesAtOnce,
+  };
+}
+
+/** Returns a stage with the partitions of all `stages`, in order. */
+export async function concatenated(job: Job, stages: readonly Stage[]): Promise<Stage> {
+  const partitions: (readonly Partition<LaterPiece>[])[] = [];
+  for (const stage of stages) {
+    // The next pass is as pure as the first Bag, so it must not read the files of one that is not.
+    if (isPlain(stage) && stage.isPure === stages[0]?.isPure) partitions.push(stage.partitions);
+    else {
+      const pieces = passes<Piece>(job, await inBlocks(job, stage), "concat", { kind: "piece" });
+      partitions.push(pieces.map((piece) => ({ pieces: [onDemand(piece)] })));
+    }
+  }
+  const atOnce = stages.flatMap(({ slicesAtOnce }) => slicesAtOnce ?? []);
+  return {
+    ...stageOf("concat", partitions.flat()),
+    slicesAtOnce: atOnce.length === stages.length ? Math.max(...atOnce) : undefined,
+  };
 }
 
 /** Reduces a stage to one output, as a tree that keeps the order of the partitions. */
 export function aggregated(job: Job, stage: Stage, end: Aggregate): Delayed<Output> {
   const merge = taskFunction("merge", { name: `${end.kind}_merge`, shared: end });
   let level = passes<Output>(job, stage, end.kind, end);
+  job.progress.describe(`${end.kind}_merge`, [end.kind]);
   while (level.length > 1) {
     level = runsOf(level, Math.ceil(level.length / BRANCHES_MAX)).map((run) => merge(run));
   }
@@ -132,7 +271,7 @@ export function aggregated(job: Job, stage: Stage, end: Aggregate): Delayed<Outp
 export async function repartitioned(job: Job, given: Stage, count: number): Promise<Stage> {
   const stage = count === given.partitions.length ? given : await inBlocks(job, given);
   const { length } = stage.partitions;
-  if (count === length) return stage;
+  if (count === length) return { ...stage, counts: undefined, slicesAtOnce: undefined };
   let runs: LaterPiece[][];
   if (count < length) runs = runsOf(passes<Piece>(job, stage, "repartition", { kind: "piece" }), count);
   else {
@@ -161,7 +300,9 @@ export function shuffled(
 ): LaterPiece[][] {
   const divideAll = (bounds: readonly number[]) =>
     passes<Piece[]>(job, stage, name, { kind: "shuffle", ...keying, bounds });
-  return shuffleInRounds(stage.partitions.length, count, divideAll);
+  const pieces = shuffleInRounds(stage.partitions.length, count, divideAll);
+  job.progress.describe("shuffle", ["shuffle"]);
+  return pieces;
 }
 
 function widthAt(bounds: readonly number[], index: number): number {

@@ -3,9 +3,10 @@
 import type { Delayed } from "../client/graph/delayed.ts";
 import type { Job } from "../collection/job.ts";
 import { IMPURE, type PartWriter } from "../collection/output.ts";
-import type { Output, Piece } from "../collection/tasks/contract.ts";
+import { runsOf } from "../collection/shuffle.ts";
+import type { Output } from "../collection/tasks/contract.ts";
 import type { Destination, Part } from "../formats/common/format.ts";
-import { passes, type Stage } from "./stages.ts";
+import { passes, piecesOf, SLICES_PER_PARTITION, type Stage } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 
 /** Returns the writer of a stage's rows. */
@@ -18,13 +19,16 @@ export function writerOf(job: Job, stage: Stage): PartWriter {
 }
 
 /**
- * Returns a task for each part. With a cache, the user's functions run in other tasks, whose rows are stored.
+ * Returns a task for each part. The user's functions run in other tasks if a cache stores their rows, or if the
+ * partitions are slices, of which many make one part.
  */
 function writeTasks(job: Job, stage: Stage, destination: Destination): Delayed<Output<Part>>[] {
   const end = { kind: "write", destination } as const;
-  if (!job.isCached) return passes(job, stage, "write", end, IMPURE);
+  const isSliced = stage.slicesAtOnce !== undefined;
+  if (!job.isCached && !isSliced) return passes(job, stage, "write", end, IMPURE);
+  const all = piecesOf(job, stage, "rows");
+  const parts = runsOf(all, isSliced ? Math.ceil(all.length / SLICES_PER_PARTITION) : all.length);
   const shared = { start: { kind: "rows" }, steps: [], end } as const;
-  const write = taskFunction("runPass", { name: "write", shared, options: IMPURE });
-  return passes<Piece>(job, stage, "rows", { kind: "piece" })
-    .map((piece, index) => write({ pieces: [piece], index }) as Delayed<Output<Part>>);
+  const write = taskFunction("runPass", { name: "write", shared, settings: { steps: [] }, options: IMPURE });
+  return parts.map((part, index) => write({ pieces: part.flat(), index }) as Delayed<Output<Part>>);
 }

@@ -1,10 +1,9 @@
-/** One run of a collection: submits its tasks, waits for them, and reports skipped rows. */
+/** One run of a collection: submits its tasks, waits for them, and reports skipped and failed rows. */
 
 import { TaskError } from "../client/futures/errors.ts";
 import { type Future, markAwaited } from "../client/futures/future.ts";
-import { progress, progressOf } from "../client/futures/progress.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
-import type { Delayed } from "../client/graph/delayed.ts";
+import { type Delayed, reuseWhileHeld } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
 import { withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
@@ -12,6 +11,8 @@ import type { Validators } from "../runtime/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Source } from "../formats/common/format.ts";
+import { FailedRows } from "./failed_rows.ts";
+import { JobProgress } from "./progress.ts";
 import { SharedStorage } from "./shared_storage.ts";
 import { commonTask } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/contract.ts";
@@ -75,7 +76,12 @@ export class Job implements Disposable {
   columnOrder: readonly string[] | undefined = undefined;
   /** Checks the local paths of the job. */
   readonly storage: SharedStorage;
-  readonly #submitter: Submitter;
+  readonly progress: JobProgress;
+  readonly failedRows: FailedRows = new FailedRows(this);
+  /** Tasks that several graphs of the job may take, and that must run only once. */
+  readonly sharedTasks: Delayed<unknown>[] = [];
+  /** Submits with the options that all tasks have. */
+  readonly submitter: Submitter;
   readonly #options: JobOptions;
   readonly #planned = new Map<Source, Promise<Planned>>();
   /** The packs into which oversized packs have been cut, by the id of those. */
@@ -84,13 +90,14 @@ export class Job implements Disposable {
   readonly #skipped = new Map<string, Skipped[string]>();
 
   constructor(submitter: Submitter, options: JobOptions) {
-    [this.#submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
+    [this.submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
     const [, { cache, rate, timeout }] = withoutOptions(submitter, ["cache", "rate", "timeout"]);
     this.isCached = Boolean(cache);
     // With a cache, a new file would otherwise change the partitions of all files after it.
     this.keepsPartitions = this.isCached || rate !== undefined || timeout !== undefined;
     this.#options = options;
     this.storage = new SharedStorage(submitter, options.signal);
+    this.progress = new JobProgress(options.progress ?? false, options.signal);
   }
 
   /** Lists the files of a source as they are now, once per job, and divides them into partitions. */
@@ -119,9 +126,23 @@ export class Job implements Disposable {
   /** Submits tasks as one graph. The job owns the Futures. */
   submit<T>(tasks: readonly Delayed<T>[]): Future<T>[] {
     this.#options.signal?.throwIfAborted();
-    const futures = this.#submitter.compute(tasks, { fuse: false }) as Future<T>[];
+    const futures = this.submitter.compute(tasks, { fuse: false }) as Future<T>[];
     for (const future of futures) this.#futures.add(future);
     return futures;
+  }
+
+  /** Like `submit`, and makes later graphs take these results instead of computing them again. */
+  hold<T>(tasks: readonly Delayed<T>[]): Future<T>[] {
+    const futures = this.submit(tasks);
+    tasks.forEach((task, i) => reuseWhileHeld(task, futures[i] as Future<T>));
+    return futures;
+  }
+
+  /** Releases results that the job no longer needs. Their errors reach the user through their dependents. */
+  release(futures: readonly Future<unknown>[]): void {
+    markAwaited(futures);
+    this.disown(futures);
+    for (const future of futures) future.release();
   }
 
   /** Hands Futures over to the caller, so that they outlive the job. */
@@ -135,22 +156,25 @@ export class Job implements Disposable {
       { failFast: true },
       this.#options.signal,
     );
-    const values = await this.#reportingFailure(this.#submitter.gather(futures, options)) as T[];
-    this.disown(futures);
-    for (const future of futures) future.release();
+    const values = await this.#reportingFailure(this.submitter.gather(futures, options)) as T[];
+    this.release(futures);
     return values;
   }
 
-  /** Runs tasks, shows their progress if the user asked for it, and returns their results. */
-  async run<T>(tasks: readonly Delayed<T>[]): Promise<T[]> {
+  /**
+   * Runs tasks, shows their progress if the user asked for it, and returns their results.
+   *
+   * @param isPreparation Whether the job's main graph is still to come.
+   */
+  async run<T>(tasks: readonly Delayed<T>[], isPreparation = false): Promise<T[]> {
     const futures = this.submit(tasks);
-    await this.#showProgress(futures);
+    await this.progress.follow(futures, isPreparation);
     return await this.fetch(futures);
   }
 
   /** Like `run`, for submitted tasks whose results stay unread, and so may change if they are lost. */
   async finish(futures: readonly Future<unknown>[]): Promise<void> {
-    await this.#showProgress(futures);
+    await this.progress.follow(futures, false);
     await this.#reportingFailure(Promise.all(futures.map(async (future) => {
       const error = await future.exception(withSignal({}, this.#options.signal));
       if (error !== undefined) throw error;
@@ -161,16 +185,11 @@ export class Job implements Disposable {
     try {
       return await outcome;
     } catch (error) {
-      if (error instanceof TaskError) await this.#options.onFailure?.(error.remoteTask.key);
+      if (!(error instanceof TaskError)) throw error;
+      await this.failedRows.complete(error);
+      await this.#options.onFailure?.(error.remoteTask.key);
       throw error;
     }
-  }
-
-  async #showProgress(futures: readonly Future<unknown>[]): Promise<void> {
-    const { progress: show, signal } = this.#options;
-    const wait = signal === undefined ? {} : { signal };
-    if (show === true) await progress(futures, { ...wait, failFast: true });
-    else if (show) { for await (const report of progressOf(futures, wait)) show(report); }
   }
 
   /** Runs a task that does not count as progress. */
@@ -181,14 +200,14 @@ export class Job implements Disposable {
   /** Runs a task that must not be interrupted. Once it is submitted, the job's signal is ignored. */
   async runToEnd(task: Delayed<unknown>): Promise<void> {
     this.#options.signal?.throwIfAborted();
-    using last = new Job(this.#submitter, {});
+    using last = new Job(this.submitter, {});
     await last.runQuietly(task);
   }
 
   /** After a failure: cancels the job's tasks, and gives one more task a few seconds. Never throws. */
   async cleanUp(task: Delayed<unknown>): Promise<void> {
     this[Symbol.dispose]();
-    using last = new Job(this.#submitter, { signal: AbortSignal.timeout(CLEAN_UP_MS) });
+    using last = new Job(this.submitter, { signal: AbortSignal.timeout(CLEAN_UP_MS) });
     await last.runQuietly(task).catch(() => {});
   }
 
@@ -199,14 +218,16 @@ export class Job implements Disposable {
     });
   }
 
-  /** Returns the value of an output, and notes its skipped rows. */
-  valueOf<V>({ value, skipped }: Output<V>): V {
+  /** Returns the value of an output, and notes its skipped and failed rows. */
+  valueOf<V>({ value, skipped, failures = {} }: Output<V>): V {
+    this.failedRows.add(failures);
     for (const [id, counts] of Object.entries(skipped)) this.#skipped.set(id, counts);
     return value;
   }
 
-  /** Throws if the outputs so far have skipped every row of a source. */
-  async checkSkipped(): Promise<void> {
+  /** Reports the failed rows of the outputs so far, and throws if those have skipped every row of a source. */
+  async checkRows(): Promise<void> {
+    await this.failedRows.report();
     for (const packs of Map.groupBy(this.#packsRead(), ({ source }) => source).values()) {
       if (packs.some(({ id }) => this.#skipped.get(id)?.[1])) continue;
       const skipped = await this.#describe(packs);
@@ -221,7 +242,7 @@ export class Job implements Disposable {
   /** Checks the workers that have joined, and tells the user about the skipped rows of all outputs. */
   async finishReading(): Promise<void> {
     await this.storage.finish();
-    await this.checkSkipped();
+    await this.checkRows();
     const skipped = await this.#describe(this.#packsRead());
     if (skipped === undefined) return;
     const [{ onSkipped }, { count, first }] = [this.#options, skipped];
@@ -246,8 +267,7 @@ export class Job implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    markAwaited([...this.#futures]); // the user gets the first error, and needs no log of the others
-    for (const future of this.#futures) future.release();
-    this.#futures.clear();
+    this.release([...this.#futures]);
+    this.progress[Symbol.dispose]();
   }
 }

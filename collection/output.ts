@@ -46,7 +46,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
   try {
     if (destination.owner !== undefined) await job.storage.checkSink(sink, destination.owner);
     let parts = (await job.run(writer.parts(destination))).map((output) => job.valueOf(output));
-    await job.checkSkipped();
+    await job.checkRows();
     if (sink.options.singleFile) {
       parts = await job.run([
         writer.merge(destination, parts.flatMap(({ files }) => files.map(({ path }) => path))),

@@ -16,7 +16,7 @@ export const BRANCHES_MAX = 16;
  * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
  * are pure, so that only those passes decide whether recomputed rows count as changed.
  */
-const MOVING: TaskOptions = { cache: false, pure: true };
+export const MOVING: TaskOptions = { cache: false, pure: true };
 
 /**
  * Moves the chunks of `length` partitions to the `count` partitions that are their targets. Returns the
@@ -63,9 +63,9 @@ function takePiece(pieces: Piece[], index: number) {
   return pieces[+index] as Piece;
 }
 
-/** Returns the delayed `takePiece`, whose tasks are shown as a part of the shuffle. */
-export function piecePicker(): (pieces: Delayed<Piece[]>, index: number) => Delayed<Piece> {
-  return delayed(labelled(takePiece, "shuffle"), MOVING);
+/** Returns the delayed `takePiece`, whose tasks are shown as `label`. */
+export function piecePicker(label = "shuffle"): (pieces: Delayed<Piece[]>, index: number) => Delayed<Piece> {
+  return delayed(labelled(takePiece, label), MOVING);
 }
 
 /** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */

@@ -15,7 +15,9 @@ import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import type * as tasks from "./tasks/tasks.ts";
 
 /** The exports of a `tasks/tasks.ts`. */
-type TaskExports<Tasks> = { [Name in keyof Tasks]: (shared: never, input: never) => unknown };
+type TaskExports<Tasks> = {
+  [Name in keyof Tasks]: (shared: never, input: never, settings: never) => unknown;
+};
 
 /** What the tasks of one function share. */
 export interface TaskGroup<Shared> {
@@ -25,6 +27,8 @@ export interface TaskGroup<Shared> {
   readonly label?: string;
   /** The function's first argument. */
   readonly shared: Shared;
+  /** The function's third argument: JSON that does not change results, and so is in no key of a cache. */
+  readonly settings?: unknown;
   readonly options?: TaskOptions;
 }
 
@@ -38,8 +42,9 @@ export type TaskFunctions<Tasks extends TaskExports<Tasks>> = <Name extends keyo
 export function taskFunctionsOf<Tasks extends TaskExports<Tasks>>(
   kind: "collection" | "bag" | "table",
 ): TaskFunctions<Tasks> {
-  return (exported, { name, label = name, shared, options }) => {
-    const body = encodeMsgpack({ kind, name: exported, export: exported, version: VERSION });
+  return (exported, { name, label = name, shared, settings, options }) => {
+    const own = settings === undefined ? {} : { settings: JSON.stringify(settings) };
+    const body = encodeMsgpack({ kind, name: exported, export: exported, version: VERSION, ...own });
     const run = placeholderFor({ hash: bodyHash(body), body, name: exported }) as (
       ...args: unknown[]
     ) => never;

@@ -2,11 +2,12 @@
 
 import { messageOf } from "../internal/errors.ts";
 import { concatenate } from "../internal/bytes.ts";
-import type { FileInfo, Storage } from "../storage/storage.ts";
+import { displayUrl, type FileInfo, type Storage } from "../storage/storage.ts";
 import { contentOf } from "./common/content_cursors.ts";
 import type { Split } from "./common/format.ts";
 import { parseJson } from "./common/json.ts";
 import { BadFileError, type Reader } from "./common/reader.ts";
+import { located, type Origin } from "./common/row_places.ts";
 import { blocksOf, refuseWebPage, sampleText, type TextLayout } from "./common/text_file.ts";
 
 const MAX_FILE_BYTES = 128 * 1024 * 1024;
@@ -48,6 +49,10 @@ export const jsonReader: Reader = {
 
   async *read(storage, split) {
     const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+    const isCut = split.start > (split.layout as TextLayout).dataStart;
+    const path = displayUrl(split.file.url);
+    const origin: Origin = { path, unit: "element", ...isCut && { offset: split.start } };
+    let count = 0;
     for await (const { bytes, start, end } of runsOf(storage, split, RUN_BYTES)) {
       const [isFirst, isLast] = [start === (split.layout as TextLayout).dataStart, end === Infinity];
       let rows: unknown[];
@@ -64,7 +69,9 @@ export const jsonReader: Reader = {
           cause,
         });
       }
-      yield rows;
+      const first = count + 1;
+      count += rows.length;
+      yield located(rows, (index) => [origin, first + index]);
     }
   },
 };

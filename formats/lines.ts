@@ -17,10 +17,15 @@ export const textReader: Reader = {
   cut,
 
   async *read(storage, split, onSkip) {
-    for await (const lines of linesOf(open(storage, split, onSkip), split)) {
-      yield lines.filter((line) => line !== undefined).map((line) =>
-        line.endsWith("\r") ? line.slice(0, -1) : line
-      );
+    const text = open(storage, split, onSkip);
+    for await (const lines of linesOf(text, split)) {
+      const [rows, numbers]: [string[], number[]] = [[], []];
+      lines.forEach((line, index) => {
+        if (line === undefined) return;
+        rows.push(line.endsWith("\r") ? line.slice(0, -1) : line);
+        numbers.push(text.line + index);
+      });
+      yield text.located(rows, (index) => numbers[index] as number);
     }
   },
 };
@@ -46,17 +51,18 @@ export const ndjsonReader: Reader = {
   async *read(storage, split, onSkip) {
     const text = open(storage, split, onSkip);
     for await (const lines of linesOf(text, split)) {
-      const rows: unknown[] = [];
+      const [rows, numbers]: [unknown[], number[]] = [[], []];
       for (let index = 0; index < lines.length; index++) {
         const line = lines[index]?.trim() ?? ""; // also removes the BOM of a concatenated file
         if (line === "") continue;
         try {
           rows.push(parseJson(line));
+          numbers.push(text.line + index);
         } catch (error) {
           await text.badRow(text.line + index, `the line is not JSON (${messageOf(error)}).`);
         }
       }
-      yield rows;
+      yield text.located(rows, (index) => numbers[index] as number);
     }
   },
 };

@@ -6,6 +6,7 @@ import { mapConcurrently } from "./common/concurrency.ts";
 import type { SkippedRow, Source, Split } from "./common/format.ts";
 import { folderColumnsOf, folderValues } from "./hive.ts";
 import { BadFileError, quoted, type Reader } from "./common/reader.ts";
+import { located, locatorOf } from "./common/row_places.ts";
 import { type SourceFile, sourceFiles } from "./source_files.ts";
 
 const MIB = 1024 * 1024;
@@ -119,7 +120,7 @@ export async function* cutSplit(split: Split): AsyncGenerator<Split> {
 }
 
 /**
- * Reads a split as batches of rows, none of them empty. With `badRows: "skip"`, it calls `onSkip` for each
+ * Reads a split as batches of rows with their places, none of them empty. With `badRows: "skip"`, it calls `onSkip` for each
  * row that it leaves out.
  *
  * @throws {Error} `BadFileError` for a row that can't be read, `FileChangedError` if the file has changed.
@@ -130,7 +131,7 @@ export async function* readSplit(
 ): AsyncGenerator<unknown[]> {
   const reader = await READERS[split.format]();
   for await (const batch of reader.read(new Storage(split.options), split, onSkip)) {
-    if (batch.length > 0) yield withPathColumns(batch, split);
+    if (batch.length > 0) yield located(withPathColumns(batch, split), locatorOf(batch));
   }
 }
 

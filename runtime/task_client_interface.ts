@@ -4,6 +4,7 @@
  */
 
 import type { SocketAddress } from "../internal/node_socket_adapter.ts";
+import type { TaskReport } from "../protocol/messages/streams/running_tasks.ts";
 
 /** A connection that the worker proxies for a task. Has the same shape as `ByteStream`. */
 export interface ProxiedStream {
@@ -52,12 +53,22 @@ export interface TaskServices {
    * then.
    */
   secede(): void;
+  /** Returns the calling task's channel to the scheduler; undefined if no task is calling. */
+  channel(): TaskChannel | undefined;
   /**
    * Notes that the calling task has a client.
    *
    * @throws {DistributedError} With code `"NO_TASK"`, if the task has ended.
    */
   noteClient(): ClientTask;
+}
+
+/** The messages between one running task and the scheduler. They go through the stream of its worker. */
+export interface TaskChannel {
+  /** Sends a report. It is lost if the scheduler is away, or the task has ended. */
+  send(report: TaskReport): void;
+  /** Calls `listener` with the number of all permits of `run` whenever that grows, until it is disposed of. */
+  onPermits(run: string, listener: (granted: number) => void): Disposable;
 }
 
 /** The task that owns a client. */

@@ -4,6 +4,7 @@
 
 import { isPromiseLike } from "../internal/async/promise_like.ts";
 import type { ActorReplies } from "../protocol/messages/requests/actors.ts";
+import type { PermitsGranted } from "../protocol/messages/streams/running_tasks.ts";
 import type { FunctionHash, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ActorAt } from "../protocol/values/clone/format.ts";
 import { isolated } from "../protocol/framing/payload_copies.ts";
@@ -23,6 +24,7 @@ import {
 import { cleanStack } from "../worker/executor/guest/functions/stack_positions.ts";
 import { placeCarried, placeInputs } from "../worker/executor/substitute_dependencies.ts";
 import { TaskActors } from "../worker/executor/guest/actors/task_actors.ts";
+import { TaskChannels } from "../worker/executor/guest/task/task_channels.ts";
 import { settingsOf } from "../worker/executor/task_settings.ts";
 import type {
   ExecutionOutcome,
@@ -64,6 +66,7 @@ export class SimulatedExecutor implements Executor {
     stopOfCaller: () => currentRun()?.stopped,
   });
   readonly #waits = new Set([() => this.#called.isBusy]);
+  readonly #channels = new TaskChannels();
   readonly #functions = new Map<FunctionHash, Loaded>();
   #queue: ExecutionRequest[] = [];
   readonly #running = new Map<Key, TaskRun>();
@@ -92,6 +95,10 @@ export class SimulatedExecutor implements Executor {
 
   removeFunctions(hashes: readonly FunctionHash[]): void {
     for (const hash of hashes) this.#functions.delete(hash);
+  }
+
+  grantPermits(message: PermitsGranted): void {
+    this.#channels.grant(message);
   }
 
   collectGarbage(): void {} // a simulated worker has no heap of its own
@@ -171,6 +178,9 @@ export class SimulatedExecutor implements Executor {
         clientSettings: this.#options.clientSettings,
         actors: this.#actor,
         waits: this.#waits,
+        channel: this.#channels.open((report) => {
+          this.#later(0, () => this.#options.onTaskReport?.({ ...report, key: request.key }));
+        }),
         onSecede: (seconds) => {
           this.#options.onSecede?.(request.key, seconds);
           this.#begin();

@@ -9,7 +9,11 @@ import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { taskClientConfig, type TaskClientSettings } from "../runtime/config/task_client_settings.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
-import { findTaskServices, registerTaskServices } from "../runtime/task_client_interface.ts";
+import {
+  findTaskServices,
+  registerTaskServices,
+  type TaskChannel,
+} from "../runtime/task_client_interface.ts";
 import type { CachedTaskInfo, SkipRule } from "../protocol/messages/functions/cached_tasks.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
@@ -46,6 +50,8 @@ export interface RunPlace {
    * task for the result of an actor call.
    */
   readonly waits: Set<() => boolean>;
+  /** The task's channel to the scheduler. */
+  readonly channel: TaskChannel;
   /** Called when the task secedes, with the seconds that it has run. */
   readonly onSecede: (seconds: number) => void;
 }
@@ -113,6 +119,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
    */
   get stopped(): Promise<void> {
     return this.#stopped.promise;
+  }
+
+  get channel(): TaskChannel {
+    return this.#place.channel;
   }
 
   /** Seconds since the run started. */
@@ -228,6 +238,7 @@ export function announceRuns(): void {
     task: currentRun,
     open: () => Promise.reject(noTask()),
     secede: () => currentRun()?.secede(),
+    channel: () => currentRun()?.channel,
     noteClient: () => {
       throw noTask();
     },

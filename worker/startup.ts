@@ -166,6 +166,7 @@ async function start(
       tasksPerThread: settings.tasksPerThread,
       onOutcomes: (batch) => self.shell?.onOutcomes(batch),
       onSecede: (key, seconds) => self.shell?.onSecede(key, seconds),
+      onTaskReport: (report) => self.shell?.scheduler.report(report),
       onThreads: (threads) => self.shell?.onThreads(threads),
     }),
   );

@@ -3,7 +3,6 @@
 import { aggregate, copierOf } from "./aggregates.ts";
 import { hashOf, KeyIndex } from "./keys.ts";
 import { WatchedFold } from "./neutrality.ts";
-import type { Output } from "../../collection/tasks/contract.ts";
 import type { Batches, End, Fold, Keying, UserFunction } from "./pass.ts";
 import { checked } from "../../collection/tasks/checks.ts";
 import type { PassContext } from "./pass_context.ts";
@@ -16,48 +15,55 @@ import {
   pieceOf,
 } from "../../collection/tasks/pieces.ts";
 import { compareBy } from "../../protocol/values/serialize.ts";
+import { sum } from "../../internal/sum.ts";
+import { slicesOf } from "./slicing.ts";
+import { sortedRun } from "./sorting.ts";
 import { collect } from "./steps.ts";
 
 /** Reads `batches`, and returns the result that {@linkcode End} describes. */
-export async function endRows(end: End, batches: Batches, context: PassContext): Promise<unknown> {
-  const { skipped, input: { index, slices = 1 } } = context;
-  const output = (value: unknown): Output => ({ value, skipped });
-  const withSkipped = (chunks: Chunk[]) =>
-    Object.keys(skipped).length === 0 ? chunks : [chunkOf({ rows: [], skipped }), ...chunks];
+export async function endRows(end: End, batches: Batches, context: PassContext): Promise<object> {
+  const { index = 0, slices = 1 } = context.input;
   switch (end.kind) {
     case "count":
     case "reduce":
     case "topK":
-      return output(await aggregate(end, batches));
+      return context.output(await aggregate(end, batches));
     case "rows":
-      return output(await collect(batches, end.limit));
+      return context.output(await collect(batches, end.limit));
     case "write": {
       await (await import("../../formats/output_folder.ts")).checkOwner(end.destination);
       const write = end.destination.sink.options.singleFile
         ? (await import("./single_file.ts")).stageRows
         : (await import("../../formats/write.ts")).writePart;
-      return output(await write(end.destination, index, checked(batches)));
+      return context.output(await write(end.destination, index, checked(batches)));
     }
     case "piece": {
       const chunks: Chunk[][] = [];
       for await (const rows of batches) chunks.push(chunksOfRows(rows));
-      return pieceOf(withSkipped(chunks.flat()));
+      const piece = pieceOf([...context.notesFor(0), ...chunks.flat()]);
+      // Its rows may then change, but not which of them are missing.
+      return end.isCheckedLater ? compareBy(context.omissions ?? 0, piece) : piece;
     }
     case "slices": {
-      const rows = await collect(batches);
-      const bound = (i: number) => Math.ceil(i * rows.length / slices);
-      return Array.from({ length: slices }, (_, i) => {
-        const chunks = chunksOfRows(rows.slice(bound(i), bound(i + 1)));
-        return pieceOf(i === 0 ? withSkipped(chunks) : chunks);
-      });
+      const all = await Array.fromAsync(batches);
+      const rows = sum(all, ({ length }) => length);
+      return slicesOf(
+        all,
+        Array.from({ length: slices - 1 }, (_, i) => Math.ceil((i + 1) * rows / slices)),
+        context,
+      );
     }
+    case "run":
+      return await sortedRun(batches, end, context);
     case "table": {
       const buckets = await bucketsByKey(batches, end, 1);
-      return compareBy(buckets.checksum, pieceOf(withSkipped(buckets.finish())));
+      return compareBy(buckets.checksum, pieceOf([...context.notesFor(0), ...buckets.finish()]));
     }
     case "shuffle": {
-      const buckets = await bucketsByKey(batches, end, end.bounds.at(-1) ?? 1);
-      return compareBy(buckets.checksum, packPieces(withSkipped(buckets.finish()), end.bounds));
+      const count = end.bounds.at(-1) ?? 1;
+      const buckets = await bucketsByKey(batches, end, count);
+      const chunks = [...context.notesForAll(count), ...buckets.finish()];
+      return compareBy(buckets.checksum, packPieces(chunks, end.bounds));
     }
   }
 }

@@ -6,6 +6,7 @@
 
 import type { Pack, Piece } from "../../collection/tasks/contract.ts";
 import type { Destination } from "../../formats/common/format.ts";
+import type { RetryPolicy } from "../../protocol/messages/types/retry_policy.ts";
 
 /** A function of the user. */
 export type UserFunction = (...args: unknown[]) => unknown;
@@ -19,12 +20,45 @@ export type Start =
   | { readonly kind: "groups" }
   | Omit<Fold, "fold"> & { readonly kind: "totals" }
   | { readonly kind: "firsts" }
+  | { readonly kind: "sorted"; readonly sign: number }
   | { readonly kind: "pairs"; readonly keepsUnmatched: boolean };
+
+/** An operation that calls a function of the user for rows. */
+export interface FunctionStep {
+  readonly kind: "map" | "filter" | "flatMap" | "mapBatches" | "mapPartitions";
+  readonly fn: UserFunction;
+  /** For `mapBatches`: the number of rows in a batch. */
+  readonly size?: number;
+}
 
 /** An operation within a partition. `lookUp` joins the rows with the next of the input's `tables`. */
 export type Step =
-  | { readonly kind: "map" | "filter" | "flatMap" | "mapPartitions"; readonly fn: UserFunction }
+  | FunctionStep
   | { readonly kind: "lookUp"; readonly key: UserFunction; readonly keepsUnmatched: boolean };
+
+/** How a step is run. None of it changes a complete result, so it is not part of the keys of a cache. */
+export interface StepSettings {
+  /** The name under which the function is shown. */
+  readonly label: string;
+  /** Whether the user has given any option, so that each call has its own `currentTask()`. */
+  readonly hasOptions?: boolean;
+  /** Whether each call needs a permit from the scheduler. */
+  readonly isLimited?: boolean;
+  readonly retries?: number;
+  readonly retry_policy?: RetryPolicy;
+  /** Milliseconds that an attempt may take. */
+  readonly timeout?: number;
+  /** Id of the program's function that gets failed rows. Without one, such a row fails the task. */
+  readonly handler?: string;
+}
+
+/** The settings of a pass. */
+export interface PassSettings {
+  /** The name under which the rows of the start are counted; absent if an earlier pass has counted them. */
+  readonly start?: string;
+  /** Those of each step. */
+  readonly steps: readonly StepSettings[];
+}
 
 /** A reduction of rows. Each use starts from a new copy of `initial`. */
 export interface Fold {
@@ -52,7 +86,8 @@ export type End =
   | Aggregate // an Output
   | { readonly kind: "rows"; readonly limit: number } // an Output of an array
   | { readonly kind: "write"; readonly destination: Destination } // an Output of a Part
-  | { readonly kind: "piece" } // a Piece
+  | { readonly kind: "piece"; readonly isCheckedLater?: boolean } // a Piece
+  | { readonly kind: "run"; readonly key: UserFunction; readonly sign: number; readonly samples: number } // see `sorting.ts`
   | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
   | Keying & { readonly kind: "table" } // a Piece with keys
   | Keying & { readonly kind: "shuffle"; readonly bounds: readonly number[] }; // see `packPieces`
@@ -78,8 +113,8 @@ export interface Partition<P = Piece> {
 
 /** The argument of a task. */
 export interface PassInput<P = Piece> extends Partition<P> {
-  /** Position of the partition in its Bag. */
-  readonly index: number;
+  /** Position of the partition in its Bag, if the pass uses it. It would otherwise cause misses of a cache. */
+  readonly index?: number;
   /** For the end `slices`: their number. */
   readonly slices?: number;
 }

@@ -30,7 +30,7 @@ export async function stageRows(destination: Destination, index: number, batches
 /** Writes the staged rows at `paths` as the staged form of the one file. */
 export function mergeRows(destination: Destination, paths: readonly string[]): Promise<Part> {
   const storage = new Storage(destination.sink.options);
-  const context = new PassContext({ index: 0 });
+  const context = new PassContext();
   const batches = async function* () {
     for (const url of paths.map((path) => stagedUrl(destination, path))) {
       const file = await storage.stat(url);

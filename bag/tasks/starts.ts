@@ -4,6 +4,8 @@ import type { Split } from "../../formats/common/format.ts";
 import { checkTotal } from "./aggregates.ts";
 import { KeyIndex } from "./keys.ts";
 import { checkNeutral } from "./neutrality.ts";
+import { mergedRuns } from "./sorting.ts";
+import { derived, located, locatorOf } from "../../formats/common/row_places.ts";
 import type { Pack, Piece } from "../../collection/tasks/contract.ts";
 import type { Batches, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
@@ -26,6 +28,8 @@ export function startRows(start: Start, context: PassContext): Batches {
     }
     case "firsts":
       return inBatches(mergeByKey(pieces, context, (first) => first).values);
+    case "sorted":
+      return mergedRuns(pieces, start, context);
     case "pairs": {
       const table = groupsIn(right, context);
       return context.read(pieces).flatMap(({ keys, rows }) => pairs(keys, rows, table, start.keepsUnmatched));
@@ -98,14 +102,18 @@ export function* pairs(
   keepsUnmatched: boolean,
 ): Generator<unknown[]> {
   const unmatched = keepsUnmatched ? [undefined] : [];
-  let batch: unknown[] = [];
+  let [batch, sources]: [unknown[], number[]] = [[], []];
+  const flush = () => {
+    const [full, own] = [batch, sources];
+    [batch, sources] = [[], []];
+    return located(full, derived(locatorOf(rows), (index) => own[index] as number));
+  };
   for (let i = 0; i < rows.length; i++) {
     const number = table.index.find(keys[i]);
     for (const match of number === undefined ? unmatched : table.values[number] as unknown[]) {
-      if (batch.push([rows[i], match]) < BATCH_ROWS) continue;
-      yield batch;
-      batch = [];
+      sources.push(i);
+      if (batch.push([rows[i], match]) >= BATCH_ROWS) yield flush();
     }
   }
-  yield batch;
+  yield flush();
 }

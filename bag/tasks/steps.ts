@@ -1,35 +1,49 @@
 /**
- * The steps of passes. Each turns batches of rows into batches of rows, and calls the user's function for one
- * row at a time, in order. Only a function that returns a promise is awaited.
+ * The steps of passes. Each turns batches of rows into batches of rows, and keeps track of their places. A
+ * step without options calls the user's function for one row at a time, in order, and awaits only a promise.
  */
 
-import { isPromiseLike } from "../../internal/async/promise_like.ts";
-import { wrongArgument } from "../../internal/errors.ts";
-import { typenameOf } from "../../protocol/values/serialize.ts";
-import type { Piece } from "../../collection/tasks/contract.ts";
-import type { Batches, Step, UserFunction } from "./pass.ts";
 import { checkTask } from "../../collection/tasks/checks.ts";
-import type { PassContext } from "./pass_context.ts";
+import type { Piece } from "../../collection/tasks/contract.ts";
 import { BATCH_ROWS } from "../../collection/tasks/pieces.ts";
+import { derived, located, locatorOf } from "../../formats/common/row_places.ts";
+import { isPromiseLike } from "../../internal/async/promise_like.ts";
+import { calledStep } from "./called_steps.ts";
+import type { Batches, PassSettings, Step, StepSettings, UserFunction } from "./pass.ts";
+import type { PassContext } from "./pass_context.ts";
+import { checkRows } from "./returned_rows.ts";
+import type { RowCounter, StepCounter } from "./row_counter.ts";
+import { blameRow } from "./row_errors.ts";
 import { groupsIn, pairs } from "./starts.ts";
 
 /** Returns the rows that `steps` make from `first`. Nothing runs until they are read. */
-export function applySteps(first: Batches, steps: readonly Step[], context: PassContext): Batches {
+export function applySteps(
+  first: Batches,
+  steps: readonly Step[],
+  all: PassSettings,
+  context: PassContext,
+  counter: RowCounter,
+): Batches {
   const tables = [...context.input.tables ?? []];
-  return steps.reduce<Batches>((batches, step) => {
+  const start = all.start === undefined ? first : counted(first, counter.step(all.start));
+  return steps.reduce<Batches>((batches, step, position) => {
+    if (step.kind === "lookUp") return lookUp(batches, step, tables.shift() as Piece, context);
+    const settings = all.steps[position] as StepSettings;
+    if (step.kind === "mapBatches" || settings.hasOptions) {
+      return calledStep(batches, step, { position, settings, context, counter });
+    }
+    const rows = counter.step(settings.label);
     switch (step.kind) {
       case "map":
-        return map(batches, step.fn);
+        return map(batches, step.fn, rows);
       case "filter":
-        return filter(batches, step.fn);
+        return filter(batches, step.fn, rows);
       case "flatMap":
-        return flatMap(batches, step.fn, "flatMap");
+        return flatMap(batches, step.fn, rows);
       case "mapPartitions":
-        return flatMap(whole(batches), (rows) => step.fn(rows, context.input.index), "mapPartitions");
-      case "lookUp":
-        return lookUp(batches, step, tables.shift() as Piece, context);
+        return mapPartition(batches, (whole) => step.fn(whole, context.input.index), rows);
     }
-  }, first);
+  }, start);
 }
 
 /** Returns the first `limit` rows, and reads no further batch. */
@@ -47,64 +61,98 @@ async function settled(promise: PromiseLike<unknown>): Promise<unknown> {
   return value;
 }
 
-async function* map(batches: Batches, fn: UserFunction): AsyncGenerator<unknown[]> {
+function blamed(error: unknown, { name }: StepCounter, batch: readonly unknown[], index: number): unknown {
+  return blameRow(error, { label: name, input: batch[index], place: locatorOf(batch)(index) });
+}
+
+async function* counted(batches: Batches, counter: StepCounter): AsyncGenerator<unknown[]> {
+  for await (const batch of batches) {
+    counter.add(batch.length);
+    yield batch;
+  }
+}
+
+async function* map(batches: Batches, fn: UserFunction, counter: StepCounter): AsyncGenerator<unknown[]> {
   for await (const batch of batches) {
     const results: unknown[] = [];
-    for (let i = 0; i < batch.length; i++) {
-      const result = fn(batch[i]);
-      results.push(isPromiseLike(result) ? await settled(result) : result);
-    }
-    yield results;
-  }
-}
-
-async function* filter(batches: Batches, fn: UserFunction): AsyncGenerator<unknown[]> {
-  for await (const batch of batches) {
-    const kept: unknown[] = [];
-    for (let i = 0; i < batch.length; i++) {
-      const result = fn(batch[i]);
-      if (isPromiseLike(result) ? await settled(result) : result) kept.push(batch[i]);
-    }
-    yield kept;
-  }
-}
-
-async function* flatMap(batches: Batches, fn: UserFunction, what: string): AsyncGenerator<unknown[]> {
-  let rows: unknown[] = [];
-  const flush = () => {
-    checkTask();
-    const full = rows;
-    rows = [];
-    return full;
-  };
-  for await (const batch of batches) {
-    for (let i = 0; i < batch.length; i++) {
-      const returned = fn(batch[i]);
-      const result = isPromiseLike(returned) ? await settled(returned) : returned;
-      if (hasMethod(result, Symbol.iterator)) {
-        for (const row of result as Iterable<unknown>) if (rows.push(row) >= BATCH_ROWS) yield flush();
-      } else if (hasMethod(result, Symbol.asyncIterator)) {
-        for await (const row of result as AsyncIterable<unknown>) {
-          if (rows.push(row) >= BATCH_ROWS) yield flush();
-        }
-      } else {
-        throw wrongArgument(
-          `The function of Bag.${what} returned a value of type ${typenameOf(result)}: return an array or ` +
-            "another iterable object, such as [value] for one row and [] for none",
-        );
+    try {
+      for (let i = 0; i < batch.length; i++) {
+        const result = fn(batch[i]);
+        results.push(isPromiseLike(result) ? await settled(result) : result);
+        counter.add(1);
       }
+    } catch (error) {
+      counter.addFailed(1);
+      throw blamed(error, counter, batch, results.length);
+    }
+    yield located(results, locatorOf(batch));
+  }
+}
+
+async function* filter(batches: Batches, fn: UserFunction, counter: StepCounter): AsyncGenerator<unknown[]> {
+  for await (const batch of batches) {
+    const kept: number[] = [];
+    let i = 0;
+    try {
+      for (; i < batch.length; i++) {
+        const result = fn(batch[i]);
+        if (isPromiseLike(result) ? await settled(result) : result) kept.push(i);
+        counter.add(1);
+      }
+    } catch (error) {
+      counter.addFailed(1);
+      throw blamed(error, counter, batch, i);
+    }
+    yield located(kept.map((i) => batch[i]), derived(locatorOf(batch), (index) => kept[index] as number));
+  }
+}
+
+async function* flatMap(batches: Batches, fn: UserFunction, counter: StepCounter): AsyncGenerator<unknown[]> {
+  for await (const batch of batches) {
+    let [rows, sources]: [unknown[], number[]] = [[], []];
+    const flush = () => {
+      checkTask();
+      const [full, own] = [rows, sources];
+      [rows, sources] = [[], []];
+      return located(full, derived(locatorOf(batch), (index) => own[index] as number));
+    };
+    let i = 0;
+    const fills = (row: unknown) => (sources.push(i), rows.push(row) >= BATCH_ROWS);
+    try {
+      for (; i < batch.length; i++) {
+        const returned = fn(batch[i]);
+        const result = checkRows(isPromiseLike(returned) ? await settled(returned) : returned, "flatMap");
+        if (Symbol.iterator in result) {
+          for (const row of result) if (fills(row)) yield flush();
+        } else for await (const row of result) if (fills(row)) yield flush();
+        counter.add(1);
+      }
+    } catch (error) {
+      counter.addFailed(1);
+      throw blamed(error, counter, batch, i);
     }
     yield flush();
   }
 }
 
-function hasMethod(value: unknown, name: symbol): boolean {
-  return typeof value === "object" && value !== null && name in value;
-}
-
-/** Yields one batch, whose only row is the array of all rows. */
-async function* whole(batches: Batches): AsyncGenerator<unknown[]> {
-  yield [await collect(batches)];
+async function* mapPartition(
+  batches: Batches,
+  fn: UserFunction,
+  counter: StepCounter,
+): AsyncGenerator<unknown[]> {
+  const given = await collect(batches);
+  const { length } = given;
+  const result = checkRows(await settled(Promise.resolve(fn(given))), "mapPartitions");
+  const rows: unknown[] = [];
+  const flush = () => {
+    checkTask();
+    return rows.splice(0);
+  };
+  if (Symbol.iterator in result) {
+    for (const row of result) if (rows.push(row) >= BATCH_ROWS) yield flush();
+  } else for await (const row of result) if (rows.push(row) >= BATCH_ROWS) yield flush();
+  counter.add(length);
+  yield flush();
 }
 
 async function* lookUp(

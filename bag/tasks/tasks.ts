@@ -5,27 +5,48 @@
  */
 
 import { checked } from "../../collection/tasks/checks.ts";
-import type { Output } from "../../collection/tasks/contract.ts";
+import type { Piece } from "../../collection/tasks/contract.ts";
 import type { Destination, Part } from "../../formats/common/format.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { endRows } from "./ends.ts";
-import type { Aggregate, Pass, PassInput } from "./pass.ts";
-import { PassContext } from "./pass_context.ts";
+import type { Aggregate, Pass, PassInput, PassSettings } from "./pass.ts";
+import { type BagOutput, PassContext } from "./pass_context.ts";
+import { RowCounter } from "./row_counter.ts";
+import { slicesOf } from "./slicing.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
+export { chooseCuts, divideRun } from "./sorting.ts";
+
 /** Runs a pass over one partition. */
-export async function runPass({ start, steps, end }: Pass, input: PassInput): Promise<unknown> {
+export async function runPass(
+  { start, steps, end }: Pass,
+  input: PassInput,
+  settings: PassSettings,
+): Promise<unknown> {
   const context = new PassContext(input);
-  return await endRows(end, applySteps(checked(startRows(start, context)), steps, context), context);
+  using counter = new RowCounter();
+  const batches = applySteps(checked(startRows(start, context)), steps, settings, context, counter);
+  return context.finish(await endRows(end, batches, context));
 }
 
 /** Merges the outputs of consecutive partitions. */
-export function merge(end: Aggregate, outputs: readonly Output[]): Output {
-  return {
-    value: mergeAggregates(end, outputs.map(({ value }) => value)),
-    skipped: Object.assign({}, ...outputs.map(({ skipped }) => skipped)),
-  };
+export function merge(end: Aggregate, outputs: readonly BagOutput[]): BagOutput {
+  const context = new PassContext();
+  for (const output of outputs) context.note(output);
+  return context.finish(context.output(mergeAggregates(end, outputs.map(({ value }) => value))));
+}
+
+/** Returns the size of a piece. */
+export function countRows(_: undefined, piece: Piece): { rows: number; bytes: number } {
+  const rows = new PassContext().read([piece]).reduce((count, { rows }) => count + rows.length, 0);
+  return { rows, bytes: piece.length };
+}
+
+/** Cuts the rows of some pieces after the given numbers of rows. */
+export function slice(_: undefined, input: { pieces: readonly Piece[]; cuts: readonly number[] }): Piece[] {
+  const context = new PassContext();
+  return slicesOf(context.read(input.pieces).map(({ rows }) => rows), input.cuts, context);
 }
 
 /** Writes the staged rows of all partitions as one file. */

@@ -1,6 +1,7 @@
 /** Formats job records for a terminal. */
 
 import { printable, printableLines } from "../../internal/escape_for_display.ts";
+import { rateText } from "../../internal/throughput.ts";
 import { durationText } from "../../internal/units.ts";
 import type {
   FunctionTotals,
@@ -9,6 +10,7 @@ import type {
   JobRecord,
   JobRun,
   JobSummary,
+  StepTotals,
   TaskCounts,
 } from "../../protocol/messages/monitoring/jobs.ts";
 import { table } from "../program/table.ts";
@@ -34,7 +36,7 @@ export function jobTable({ jobs, total }: JobList, now: number): string {
 
 /** Returns all of a record. `now` is in seconds since the epoch. */
 export function jobText(job: JobRecord, now: number): string {
-  const { id, name, owner, worker, started, ended, tasks, functions, slowest, failures } = job;
+  const { id, name, owner, worker, started, ended, tasks, steps, functions, slowest, failures } = job;
   const head = [
     `Job      ${id}, ${name}`,
     ...owner === "" ? [] : [`Owner    ${owner}`],
@@ -46,6 +48,7 @@ export function jobText(job: JobRecord, now: number): string {
   ];
   const sections = [
     head.map(printable).join("\n"),
+    ...steps.length === 0 ? [] : [stepTable(steps)],
     ...functions.length === 0 ? [] : [functionTable(functions)],
     ...slowest.length === 0 ? [] : [runTable(slowest)],
     ...failures.map(failureText),
@@ -78,6 +81,16 @@ function runText(seconds: number): string {
 function countsText(tasks: TaskCounts): string {
   const parts = [...OUTCOMES, "retried" as const].filter((outcome) => tasks[outcome] > 0);
   return parts.map((outcome) => `${tasks[outcome].toLocaleString("en")} ${outcome}`).join(", ") || "none";
+}
+
+function stepTable(steps: readonly StepTotals[]): string {
+  const rows = steps.map(({ name, done, failed, seconds }) => [
+    name,
+    done,
+    failed,
+    seconds > 0 ? rateText(done / seconds) : "-",
+  ]);
+  return table(["step", "rows done", "rows failed", "rate"], rows);
 }
 
 function functionTable(functions: readonly FunctionTotals[]): string {

@@ -9,7 +9,12 @@ import { isRecord, type Key } from "../../protocol/messages/types/field_validato
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
+import {
+  type ProgressReport,
+  reportOf,
+  type StepProgress,
+  type TaskCounts,
+} from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { FetchRetries } from "./fetch_retries.ts";
 import { taskName } from "../../protocol/messages/types/key_split.ts";
@@ -137,7 +142,7 @@ async function givenUp(
 
 /** Parses a `feed` message (`scheduler/extensions/diagnostics/progress.ts`). */
 function parseReport(message: unknown): ProgressReport {
-  const { all, remaining, status, key, failures, errors } = isRecord(message) ? message : {};
+  const { all, remaining, status, key, failures, errors, steps } = isRecord(message) ? message : {};
   const left = isRecord(remaining) ? remaining : {};
   const byName: Record<string, TaskCounts> = Object.create(null);
   for (const [name, count] of Object.entries(isRecord(all) ? all : {})) {
@@ -150,7 +155,12 @@ function parseReport(message: unknown): ProgressReport {
     ...report,
     ...typeof failures === "number" && { failedAttempts: failures },
     ...typeof errors === "number" && { failedTasks: errors },
+    ...Array.isArray(steps) && { steps: Object.fromEntries(steps.filter(isRecord).map(stepEntry)) },
   };
+}
+
+function stepEntry({ name, done, failed }: Readonly<Record<string, unknown>>): [string, StepProgress] {
+  return [String(name), { rows: Number(done), failedRows: Number(failed) }];
 }
 
 /**

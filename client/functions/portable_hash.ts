@@ -1,4 +1,7 @@
-/** Hashes a function without the folder of its modules, so that copies of a project share a cache. */
+/**
+ * Hashes a function for a cache, without what does not change its results: the folder of its modules, so that
+ * copies of a project share the cache, and the `settings` of a collection's tasks.
+ */
 
 import { posix } from "node:path";
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
@@ -9,7 +12,7 @@ import { bodyHash } from "./body_hash.ts";
 const hashes = new WeakMap<FunctionBody, FunctionBody["hash"]>();
 
 /**
- * Returns that hash. It is the body's own if it has no local module, or each of them can see its location.
+ * Returns that hash. It is the body's own if it has no settings, and its local modules can see their location.
  */
 export function portableHash(fn: FunctionBody): FunctionBody["hash"] { // hot: per task
   let hash = hashes.get(fn);
@@ -40,7 +43,12 @@ function portable(value: unknown): unknown {
   return NESTING.reduce((fields, name) => {
     const changed = portable(fields[name]);
     return changed === fields[name] ? fields : { ...fields, [name]: changed };
-  }, withoutFolder(value));
+  }, withoutFolder(withoutSettings(value)));
+}
+
+function withoutSettings(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  const { settings, ...rest } = fields;
+  return settings === undefined ? fields : rest;
 }
 
 /** Makes the URLs in the fields of a local module relative to that module. */

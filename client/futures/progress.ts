@@ -6,6 +6,7 @@
 import { isatty } from "node:tty";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, TIMEOUT } from "../../internal/options/validators.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
@@ -61,13 +62,22 @@ export async function progress(
   const all = futuresOf("progress", futures);
   const [first] = all;
   if (first === undefined) return;
-  const { terminal = isatty(STDERR), interval = terminal ? "100ms" : "5s", ...wait } = options;
-  const { clock } = ownerOf(first).platform;
-  using bars = new ProgressBars(terminal, clock);
+  const { terminal, ...wait } = options;
+  const display = barsOnStderr(ownerOf(first).platform.clock, terminal);
+  const { interval = display.interval } = options;
+  using bars = display.bars;
   for await (const report of progressOf(all, { ...wait, interval })) {
     bars.draw(report);
     if (report.status === "error" && options.failFast === undefined) bars.noteStop();
   }
+}
+
+/** Returns bars that suit stderr, and the time between two reports that suits them. */
+export function barsOnStderr(
+  clock: Clock,
+  isTerminal: boolean = isatty(STDERR),
+): { readonly bars: ProgressBars; readonly interval: string } {
+  return { bars: new ProgressBars(isTerminal, clock), interval: isTerminal ? "100ms" : "5s" };
 }
 
 /**

@@ -3,16 +3,24 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import { printable } from "../../internal/escape_for_display.ts";
 import { printOutput, StatusLines } from "../../runtime/config/status_lines.ts";
-import type { ProgressReport, TaskCounts } from "./progress_report.ts";
+import type { ProgressReport, StepProgress, TaskCounts } from "./progress_report.ts";
+import { sum } from "../../internal/sum.ts";
 import { rateText, Throughput } from "../../internal/throughput.ts";
 import { durationText } from "../../internal/units.ts";
 
-/** Width of a bar in characters. */
+/** Width of a bar in characters. Beside counts of rows, which are longer, bars have half of it. */
 const BAR = 40;
 /** Maximum length of a function name; longer names are truncated. */
 const NAME_MAX = 30;
 /** Maximum number of bars; further functions share the last bar. */
 const BARS_MAX = 15;
+
+/** One bar. */
+interface Row extends TaskCounts {
+  readonly name: string;
+  /** Set if the tasks count their rows. */
+  readonly step?: StepProgress | undefined;
+}
 
 /** Draws progress reports on stderr. */
 export class ProgressBars {
@@ -31,16 +39,15 @@ export class ProgressBars {
 
   /** Draws a report, in place of the last one. */
   draw(report: ProgressReport): void {
-    const rows = rowsOf(report.byName);
+    const rows = rowsOf(report);
     const summary = this.#summaryOf(report);
     if (!this.#isTerminal) {
-      return write(
-        `${rows.map(([name, { done, all }]) => `${name} ${done} of ${all}`).join(", ")}  ${summary}\n`,
-      );
+      const counts = rows.map((row) => `${row.name} ${countsOf(row).trimStart()}`);
+      return write(`${counts.join(report.steps === undefined ? ", " : "; ")}  ${summary}\n`);
     }
-    const width = Math.max(...rows.map(([name]) => name.length));
-    const lines = [...rows.map(([name, counts]) => `${name.padEnd(width)}  ${barOf(counts)}`), summary];
-    this.#lines.show(lines);
+    const width = Math.max(...rows.map(({ name }) => name.length));
+    const bar = report.steps === undefined ? BAR : BAR / 2;
+    this.#lines.show([...rows.map((row) => `${row.name.padEnd(width)}  ${barOf(row, bar)}`), summary]);
   }
 
   /** Says that the display ends although tasks may remain. */
@@ -55,14 +62,15 @@ export class ProgressBars {
   }
 
   /** Returns the elapsed time, the rate, the time left and the failures, as far as they are known. */
-  #summaryOf({ all, done, status, failed, failedTasks = 0, failedAttempts = 0 }: ProgressReport): string {
+  #summaryOf(report: ProgressReport): string {
+    const { all, done, status, steps, failed, failedTasks = 0, failedAttempts = 0 } = report;
     const seconds = (this.#clock.now() - this.#began) / 1000;
     this.#throughput.add(seconds, done);
     const { perSecond } = this.#throughput;
     const left = status === "running" ? this.#throughput.secondsFor(all - done) : undefined;
     return [
       `${seconds.toFixed(1)} s`,
-      perSecond !== undefined && rateText(perSecond),
+      perSecond !== undefined && steps === undefined && rateText(perSecond),
       left !== undefined && `${durationText(left)} left`,
       failedAttempts > 0 && `${failedAttempts} failed attempt${failedAttempts === 1 ? "" : "s"}`,
       failedTasks > 0 && `${failedTasks} task${failedTasks === 1 ? "" : "s"} failed`,
@@ -71,25 +79,36 @@ export class ProgressBars {
   }
 }
 
-function barOf({ all, done }: TaskCounts): string {
-  const full = Math.floor(BAR * done / all);
-  return `[${"#".repeat(full)}${" ".repeat(BAR - full)}] ${
-    String(done).padStart(String(all).length)
-  } of ${all}`;
+function barOf(row: Row, width: number): string {
+  const full = Math.floor(width * row.done / row.all);
+  return `[${"#".repeat(full)}${" ".repeat(width - full)}] ${countsOf(row)}`;
 }
 
-/** Returns one row per function, those with the most tasks first. Rows beyond `BARS_MAX` are merged. */
-function rowsOf(byName: ProgressReport["byName"]): (readonly [name: string, counts: TaskCounts])[] {
-  const byCount = Object.entries(byName).sort(([, left], [, right]) => right.all - left.all);
-  const rows = byCount.map(([name, counts]) => {
+function countsOf({ all, done, step }: Row): string {
+  if (step === undefined) return `${String(done).padStart(String(all).length)} of ${all}`;
+  const { rows, failedRows, rowsPerSecond } = step;
+  return [
+    `${rows.toLocaleString("en")} ${rows === 1 ? "row" : "rows"}`,
+    rowsPerSecond !== undefined && done < all && rateText(rowsPerSecond),
+    failedRows > 0 && `${failedRows.toLocaleString("en")} failed`,
+  ].filter(Boolean).join(", ");
+}
+
+/**
+ * Returns one row per function: the steps of a pipeline in their order, or else those with the most tasks
+ * first. Rows beyond `BARS_MAX` are merged.
+ */
+function rowsOf({ byName, steps }: ProgressReport): Row[] {
+  const rows = Object.entries(byName).map(([name, counts]): Row => {
     const shown = printable(name);
-    return [shown.length > NAME_MAX ? `${shown.slice(0, NAME_MAX - 1)}…` : shown, counts] as const;
+    const step = steps !== undefined && Object.hasOwn(steps, name) ? steps[name] : undefined;
+    return { ...counts, name: shown.length > NAME_MAX ? `${shown.slice(0, NAME_MAX - 1)}…` : shown, step };
   });
+  if (steps === undefined) rows.sort((left, right) => right.all - left.all);
   if (rows.length <= BARS_MAX) return rows;
   const rest = rows.splice(BARS_MAX - 1);
-  const sum = (count: (counts: TaskCounts) => number) =>
-    rest.reduce((total, [, one]) => total + count(one), 0);
-  return [...rows, [`${rest.length} others`, { all: sum(({ all }) => all), done: sum(({ done }) => done) }]];
+  const [all, done] = [sum(rest, ({ all }) => all), sum(rest, ({ done }) => done)];
+  return [...rows, { name: `${rest.length} others`, all, done }];
 }
 
 function write(text: string): void {

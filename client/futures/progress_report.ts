@@ -11,10 +11,22 @@ export interface TaskCounts {
   readonly done: number;
 }
 
+/** The rows that one step of a Bag has handled so far, without those that came from a cache. */
+export interface StepProgress {
+  /** Number of rows for which the step's function has succeeded. */
+  readonly rows: number;
+  /** Number of rows for which it has failed for good. */
+  readonly failedRows: number;
+  /** The rate of the last 30 seconds. Only in the reports that a Bag's job gives, once it is known. */
+  readonly rowsPerSecond?: number | undefined;
+}
+
 /** The progress of a set of tasks; see {@linkcode progressOf}. */
 export interface ProgressReport extends TaskCounts {
   /** The counts by the `key` option of the tasks, or else by the name of their function. */
   readonly byName: Readonly<Record<string, TaskCounts>>;
+  /** For a Bag: the rows by the name of each step's function. `byName` then has its tasks under that name. */
+  readonly steps?: Readonly<Record<string, StepProgress>>;
   /**
    * `"error"` if a task failed or was cancelled. Only the last report has another status than `"running"`.
    */

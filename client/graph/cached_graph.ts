@@ -20,8 +20,6 @@ import { scopedToken } from "../submit/tokenize.ts";
 interface Row {
   readonly index: number;
   readonly contentKey: Key;
-  /** Index of the function. */
-  readonly fn: number;
   isStored: boolean;
   /** The rows of the tasks that take the result; `null` if the task can't be skipped. */
   dependents: Set<number> | null;
@@ -60,7 +58,7 @@ export function cachedGraph(
   const nonce = host.platform.ids.token();
   const wrapper = wrapperOf(CACHED_GRAPH, graph.bodies, { folder, rows, skipped, nonce });
   const tasks = new Map(
-    Array.from(graph.byTask, ([task, { index, contentKey, fn, isStored, dependents }]) => {
+    Array.from(graph.byTask, ([task, { row: { index, contentKey, isStored, dependents }, fn }]) => {
       const scope = dependents !== null ? skipped : isStored ? folder : "";
       const row = rows[index] as CachedTask["row"];
       return [task, { wrapper, fn, contentKey, row, isInGraph: true, scope }];
@@ -71,7 +69,8 @@ export function cachedGraph(
 
 class Rows {
   readonly byKey = new Map<Key, Row>();
-  readonly byTask = new Map<Delayed<unknown>, Row>();
+  /** With the index of each task's function. Those of one row may differ in their settings. */
+  readonly byTask = new Map<Delayed<unknown>, { readonly row: Row; readonly fn: number }>();
   readonly bodies: NamedFunctionBody[] = [];
   /** Keys of the Futures that the rows take. */
   readonly inputs = new Set<Key>();
@@ -98,10 +97,10 @@ class Rows {
     if (!this.#functions.has(body.hash)) this.#functions.set(body.hash, this.bodies.push(body) - 1);
     const fn = this.#functions.get(body.hash) as number;
     const row = this.byKey.get(contentKey) ??
-      { index: this.byKey.size, contentKey, fn, isStored: false, dependents: new Set() };
+      { index: this.byKey.size, contentKey, isStored: false, dependents: new Set() };
     row.isStored ||= options.cache !== false;
     this.byKey.set(contentKey, row);
-    this.byTask.set(task, row);
+    this.byTask.set(task, { row, fn });
     for (const { handle } of handles) {
       const held = this.#heldState(handle);
       if (held === undefined) this.#rowOf(handle)?.dependents?.add(row.index);
@@ -119,7 +118,7 @@ class Rows {
   }
 
   #rowOf(task: Handle): Row | undefined {
-    return isDelayed(task) ? this.byTask.get(task) : undefined;
+    return isDelayed(task) ? this.byTask.get(task)?.row : undefined;
   }
 
   /** Refuses a graph before any of its tasks is submitted. */

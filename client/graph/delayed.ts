@@ -12,7 +12,7 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
 import { argumentsFor, functionBody } from "../functions/function_source.ts";
 import { placeholderFor, refuseAsTask } from "../functions/known_bodies.ts";
-import { type Future, isFuture } from "../futures/future.ts";
+import { type Future, isFuture, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { handleNumbers, IN_ARGUMENTS, isFlat } from "../submit/arguments.ts";
 import { currentClient } from "../submit/current_client.ts";
@@ -261,6 +261,12 @@ function callOf(fn: DelayedCall["fn"], given: readonly unknown[], options: TaskO
 
 function isHandle(value: unknown): value is Handle {
   return isDelayed(value) || isFuture(value);
+}
+
+/** Makes later graphs use the result of `future` for a pure task too, for as long as the client holds it. */
+export function reuseWhileHeld(task: Delayed<unknown>, future: Future<unknown>): void {
+  const plan = planOf(task);
+  if (!isFuture(plan)) plan.key = stateOf(future).key;
 }
 
 /**

@@ -105,7 +105,8 @@ export interface TaskOptions extends LimitOptions {
   signal?: AbortSignal;
 }
 
-const RUN_TIMEOUT: Validator = {
+/** Validator for the time limit of a run. */
+export const RUN_TIMEOUT: Validator = {
   ...TIMEOUT,
   wanted: 'milliseconds above 0, a string such as "30s", or Infinity',
   accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number | string) > 0,

@@ -354,7 +354,7 @@ export class TaskSubmitter {
     const named = this.#chosenKey(isMapped);
     // A shared task keeps its options and its inputs, also those of a program that was just interrupted. So
     // only calls that agree in both share a task; the others still share the entry.
-    const identity = JSON.stringify([scope, this.#annotations, references.map(([key]) => key)]);
+    const identity = JSON.stringify([scope, fn.hash, this.#annotations, references.map(([key]) => key)]);
     const key = named ?? keyOf(this.#key ?? fn.name, scopedToken(contentKey, identity));
     checkTaskSize(key, wrapper.body.byteLength, packed.payload, references, this.#host.scheduler.limits);
     return {

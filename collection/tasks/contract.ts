@@ -1,5 +1,8 @@
 /** What the jobs of all collections and their tasks exchange. */
 
+import type { Place } from "../../formats/common/row_places.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
+
 /** Serialized rows, as tasks pass them on; see `pieces.ts`. */
 export type Piece = Uint8Array;
 
@@ -11,6 +14,23 @@ export type Hidden = Uint8Array;
 
 /** With `badRows: "skip"`: the numbers of bad and good rows, by the id of their pack. */
 export type Skipped = Readonly<Record<string, readonly [bad: number, good: number]>>;
+
+/** The rows that steps have left out because their functions failed, by an id that is unique in the job. */
+export type Failures = Readonly<
+  Record<string, {
+    /** Id of the function in the program that gets it. */
+    readonly handler: string;
+    /** Key of the task. */
+    readonly key: Key;
+    readonly row: Hidden;
+    /** The error, from `pickleError`. */
+    readonly error: Uint8Array;
+    readonly place: Place | undefined;
+  }>
+>;
+
+/** The fields in which the error of a task carries the row that has failed it, as bytes, and its place. */
+export const ROW_FIELDS = { row: "failedRowBytes", place: "failedRowPlace" } as const;
 
 /** The splits that one task reads. */
 export interface Pack {
@@ -33,4 +53,5 @@ export interface Planned {
 export interface Output<V = unknown> {
   readonly value: V;
   readonly skipped: Skipped;
+  readonly failures?: Failures;
 }

@@ -10,7 +10,8 @@ import { concatenate } from "../../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
-import type { Piece, Skipped } from "./contract.ts";
+import { type PackedPlaces, packPlaces, sliceOf } from "../../formats/common/row_places.ts";
+import type { Failures, Piece, Skipped } from "./contract.ts";
 
 /** Maximum number of rows in a batch that this package makes. */
 export const BATCH_ROWS = 1024;
@@ -18,15 +19,23 @@ export const BATCH_ROWS = 1024;
 /** Bytes before the content of a chunk: its target and its length, as 32-bit integers. */
 const HEADER_BYTES = 8;
 
+/** What travels with the rows, so that it reaches the client although tasks may run twice. */
+export interface Notes {
+  readonly skipped?: Skipped;
+  readonly failures?: Failures;
+  /** A checksum of the failed rows that the piece, or one that it was computed from, may lack. */
+  readonly omissions?: number;
+}
+
 /** The content of a chunk. */
-export interface Batch {
+export interface Batch extends Notes {
   readonly rows: unknown[];
   /** In a shuffle: the key of each row. */
   readonly keys?: unknown[];
   /** In the shuffle of `reduceBy`: whether the totals may count `initial` twice (`neutrality.ts`). */
   readonly isSuspect?: boolean;
-  /** Counts that travel with the rows, so that they reach the client although tasks may run twice. */
-  readonly skipped?: Skipped;
+  /** Where the rows come from. */
+  readonly places?: PackedPlaces;
 }
 
 /** A serialized batch, with the partition that it goes to. */
@@ -57,14 +66,19 @@ export function chunkOf(batch: Batch, target = 0): Chunk {
   return { target, bytes: toBytes(batch, "bag") };
 }
 
-/** Serializes any number of rows. */
+/** Serializes any number of rows, with their places. */
 export function chunksOfRows(rows: readonly unknown[], target = 0): Chunk[] {
-  return Array.from(inBatches(rows), (batch) => chunkOf({ rows: batch }, target));
+  return Array.from(inBatches(rows), (batch) => {
+    const places = packPlaces(batch);
+    return chunkOf({ rows: batch, ...places && { places } }, target);
+  });
 }
 
 /** Yields consecutive parts of an array. */
 export function* inBatches(rows: readonly unknown[]): Generator<unknown[]> {
-  for (let start = 0; start < rows.length; start += BATCH_ROWS) yield rows.slice(start, start + BATCH_ROWS);
+  for (let start = 0; start < rows.length; start += BATCH_ROWS) {
+    yield sliceOf(rows, start, start + BATCH_ROWS);
+  }
 }
 
 /** Concatenates chunks. */

@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import type { Destination, Sink, SkippedRow, Source, Split } from "../../formats/common/format.ts";
 import type { InferredColumns } from "../../formats/common/parquet_parts.ts";
+import type { TextLayout } from "../../formats/common/text_file.ts";
 import type { Outcome } from "../../formats/output_folder.ts";
 import { displayUrl } from "../../storage/backend.ts";
 import { checked, checkTask } from "./checks.ts";
@@ -84,6 +85,17 @@ export async function describeSkipped(_: undefined, splits: Hidden): Promise<str
     if (first !== undefined) break;
   }
   return await first?.describe();
+}
+
+/** Returns the number of lines before a byte of a split's file. */
+export async function countLines(
+  _: undefined,
+  { split, offset }: { split: Hidden; offset: number },
+): Promise<number> {
+  const { file, options, layout } = fromBytes(split) as Split;
+  const { linesBefore } = await import("../../formats/common/text_file.ts");
+  const { Storage } = await import("../../storage/storage.ts");
+  return await linesBefore(new Storage(options), file, layout as TextLayout, offset);
 }
 
 function packOf(own: readonly Split[]): Pack {

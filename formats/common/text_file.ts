@@ -46,6 +46,8 @@ export interface TextLayout extends Packaging {
   readonly newline: "\n" | "\r";
   /** Where the first record begins in the content, after BOM and header. */
   readonly dataStart: number;
+  /** Number of lines before `dataStart`. Default: 0. */
+  readonly headerLines?: number;
   /** Size limit of a record, in bytes. */
   readonly maxRecordSize: number;
 }
@@ -179,4 +181,21 @@ async function head(chunks: AsyncIterable<Uint8Array>, size: number): Promise<Bu
     if ((length += chunk.length) >= size) break;
   }
   return asBuffer(concatenate(held)).subarray(0, size);
+}
+
+/** Returns the number of lines in the first `size` bytes of a file's content. */
+export async function linesBefore(
+  storage: Storage,
+  file: FileInfo,
+  layout: TextLayout,
+  size: number,
+): Promise<number> {
+  const code = layout.newline.charCodeAt(0);
+  let [lines, left] = [0, size];
+  for await (const chunk of content(storage, file, layout)) {
+    const bytes = asBuffer(chunk).subarray(0, left);
+    for (let at = -1; (at = bytes.indexOf(code, at + 1)) >= 0;) lines++;
+    if ((left -= bytes.length) === 0) break;
+  }
+  return lines;
 }

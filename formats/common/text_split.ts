@@ -7,11 +7,12 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Storage } from "../../storage/storage.ts";
+import { displayUrl, type Storage } from "../../storage/storage.ts";
 import { contentOf } from "./content_cursors.ts";
 import type { SkippedRow, Split } from "./format.ts";
 import { BadFileError, type Cut, describeFault, SKIP_ADVICE } from "./reader.ts";
-import { content, isSeekable, type TextLayout } from "./text_file.ts";
+import { located, type Origin } from "./row_places.ts";
+import { isSeekable, linesBefore, type TextLayout } from "./text_file.ts";
 import { asBuffer } from "../../internal/bytes.ts";
 
 /** Bytes per piece, and so per batch. The rows of a small batch die young, which is cheap to collect. */
@@ -36,6 +37,7 @@ export class TextSplit {
   /** Offset of the split's first record in the content. */
   #start = 0;
   #linesBefore: Promise<number> | undefined;
+  #origin: Origin | undefined;
 
   constructor(
     storage: Storage,
@@ -93,6 +95,16 @@ export class TextSplit {
     if (unfinishedSize > 0) yield decode(Buffer.concat(unfinished)) + newline;
   }
 
+  /** Gives rows their places. `lineOf` returns the line of a row, counted from 0 within the split. */
+  located(rows: unknown[], lineOf: (index: number) => number): unknown[] {
+    const { dataStart, headerLines = 0 } = this.#layout;
+    const isFirst = this.#start === dataStart;
+    const path = displayUrl(this.#split.file.url);
+    const origin = this.#origin ??= { path, unit: "line", ...!isFirst && { offset: this.#start } };
+    const first = isFirst ? headerLines + 1 : 1;
+    return located(rows, (index) => [origin, first + lineOf(index)]);
+  }
+
   /** Skips or refuses a bad row, as the options say. `line` counts from 0 within the split. */
   async badRow(line: number, reason: string): Promise<void> {
     const { file, options } = this.#split;
@@ -116,17 +128,7 @@ export class TextSplit {
 
   /** Only a fault needs the number of lines before the split, so they are counted only then. */
   async #place(line: number): Promise<string> {
-    this.#linesBefore ??= (async () => {
-      const code = this.#layout.newline.charCodeAt(0);
-      let lines = 0;
-      let left = this.#start;
-      for await (const chunk of content(this.#storage, this.#split.file, this.#layout)) {
-        const bytes = asBuffer(chunk).subarray(0, left);
-        for (let at = -1; (at = bytes.indexOf(code, at + 1)) >= 0;) lines++;
-        if ((left -= bytes.length) === 0) break;
-      }
-      return lines;
-    })();
+    this.#linesBefore ??= linesBefore(this.#storage, this.#split.file, this.#layout, this.#start);
     return `line ${await this.#linesBefore + line + 1}`;
   }
 

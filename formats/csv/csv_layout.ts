@@ -119,6 +119,7 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
     ...layout,
     ...reading.dialect,
     dataStart: layout.dataStart + offset,
+    headerLines: reading.dataLine,
     width,
     columns,
     unnamed: Array.from({ length: width }, (_, index) => index).filter((index) =>

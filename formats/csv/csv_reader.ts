@@ -56,14 +56,14 @@ export const csvReader: Reader = {
         }
       }
       const text = open + piece;
-      const { rows, faults, end } = parser.parse(text);
+      const { rows, starts, faults, end } = parser.parse(text);
       let [line, counted] = [openLine, 0];
       for (const { position, reason, isFatal } of faults) {
         line += count(text.slice(counted, counted = position), newline);
         if (isFatal) throw await input.fault(line, reason);
         await input.badRow(line, reason);
       }
-      yield rows;
+      yield input.located(rows, lineFinder(text, starts, openLine, newline));
       input.line += count(piece, newline);
       open = text.slice(end);
       openLine = input.line - count(open, newline);
@@ -76,6 +76,22 @@ export const csvReader: Reader = {
     }
   },
 };
+
+/** Returns a function that finds the line of a record in `text`. It is fastest for ascending indexes. */
+function lineFinder(
+  text: string,
+  starts: readonly number[],
+  firstLine: number,
+  newline: string,
+): (index: number) => number {
+  let [position, line] = [0, firstLine];
+  return (index) => {
+    const start = starts[index] as number;
+    if (start < position) [position, line] = [0, firstLine];
+    for (; position < start; line++) position = text.indexOf(newline, position) + 1;
+    return line;
+  };
+}
 
 function finderOf(syntax: CsvSyntax, { maxRecordSize }: CsvLayout): BoundaryFinder {
   return (window, endsFile) => syntax.findBoundary(window, endsFile, maxRecordSize);
@@ -91,6 +107,8 @@ interface Fault {
 
 interface Parsed {
   readonly rows: unknown[];
+  /** The position of each row in the text. */
+  readonly starts: number[];
   readonly faults: Fault[];
   /** Where the complete records end. */
   end: number;
@@ -130,7 +148,7 @@ class RecordParser {
 
   /** Parses the complete records of `text`, which begins with a record and ends with a newline. */
   parse(text: string): Parsed {
-    const parsed: Parsed = { rows: [], faults: [], end: 0 };
+    const parsed: Parsed = { rows: [], starts: [], faults: [], end: 0 };
     const isIntact = text.isWellFormed(); // see `TextSplit.pieces`
     while (
       parsed.end < text.length && (isIntact && this.#parseRun(text, parsed) || this.#parseOne(text, parsed))
@@ -204,7 +222,7 @@ class RecordParser {
       fields.every((field, index) => field.trim() === (header[index] ?? ""));
   }
 
-  #add(fields: readonly string[], position: number, { rows, faults }: Parsed): void {
+  #add(fields: readonly string[], position: number, { rows, starts, faults }: Parsed): void {
     if (this.#isHeader(fields)) {
       return void faults.push({ position, reason: "the row repeats the header.", isFatal: false });
     }
@@ -228,6 +246,7 @@ class RecordParser {
       return;
     }
     rows.push(row);
+    starts.push(position);
   }
 }
 

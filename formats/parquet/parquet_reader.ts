@@ -7,6 +7,7 @@ import { displayUrl, type FileInfo } from "../../storage/storage.ts";
 import { BadValue, locateColumns, nameSearch, placesIn, rowTemplate } from "../common/columns.ts";
 import type { Split } from "../common/format.ts";
 import { type Declared, declaredFields, type Field } from "../common/parquet_columns.ts";
+import { located, type Origin } from "../common/row_places.ts";
 import { decodedSize, type GroupRun, ParquetFile, type RowRange } from "./parquet_file.ts";
 import { commonType, defaultType, type Stored, storedName } from "./parquet_schema.ts";
 import { converterOf } from "./parquet_values.ts";
@@ -106,6 +107,7 @@ export const parquetReader: Reader = {
       if (isRaw) source.keepBytes(column);
       return { name, column, convert: converterOf(isRaw ? { kind: "bytes" } : stored, type) };
     });
+    const origin: Origin = { path: displayUrl(file.url), unit: "row" };
     for await (const slice of source.slices(columns.map(({ column }) => column), { start, end, resume })) {
       for (let first = 0; first < slice.size; first += BATCH_ROWS) {
         const rows = Array.from(
@@ -129,7 +131,9 @@ export const parquetReader: Reader = {
           if (options.badRows !== "skip") throw new BadFileError(file, place, reason + SKIP_ADVICE);
           onSkip?.({ describe: () => Promise.resolve(describeFault(file, place, reason)) });
         }
-        yield faults.size === 0 ? rows : rows.filter((_, i) => !faults.has(i));
+        const number = slice.first + first + 1;
+        const kept = faults.size === 0 ? undefined : [...rows.keys()].filter((i) => !faults.has(i));
+        yield located(kept?.map((i) => rows[i]) ?? rows, (i) => [origin, number + (kept?.[i] ?? i)]);
       }
     }
   },

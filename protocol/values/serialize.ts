@@ -58,16 +58,37 @@ export function serializeWithoutColumns(value: unknown, path = "value"): Seriali
   return joined(serializeInSlices(value, path, false));
 }
 
-/** The checksums that {@linkcode compareBy} has stated. */
-const checksums = new WeakMap<object, number>();
+/** What a task has stated about its result. It travels in the payload's header. */
+interface Statement {
+  readonly checksum?: number;
+  readonly omissions?: number;
+}
+
+const statements = new WeakMap<object, Statement>();
 
 /**
  * Makes a task's result count as unchanged if another run of the task states the same 32-bit checksum,
- * whatever its bytes are. The checksum travels in the payload's header. Returns `result`.
+ * whatever its bytes are. Returns `result`.
  */
 export function compareBy<Result extends object>(checksum: number, result: Result): Result {
-  checksums.set(result, checksum);
+  statements.set(result, { ...statements.get(result), checksum });
   return result;
+}
+
+/**
+ * Marks a task's result as incomplete. No cache stores it, and it counts as changed if another run has other
+ * `omissions`, even if the task is pure. Returns `result`.
+ *
+ * @param omissions A 32-bit checksum of what the result lacks.
+ */
+export function markIncomplete<Result extends object>(omissions: number, result: Result): Result {
+  statements.set(result, { ...statements.get(result), omissions });
+  return result;
+}
+
+/** Whether {@linkcode markIncomplete} has marked a value. */
+export function isIncomplete(value: unknown): boolean {
+  return statements.get(value as object)?.omissions !== undefined;
 }
 
 /**
@@ -81,8 +102,8 @@ export function serializeInSlices(
   path: string,
   usesColumns: boolean,
 ): Serialized | SlicedPayload {
-  const checksum = typeof value === "object" ? checksums.get(value as object) : undefined;
-  if (checksum !== undefined) return clonePayload(value, path, undefined, checksum);
+  const stated = typeof value === "object" ? statements.get(value as object) : undefined;
+  if (stated !== undefined) return clonePayload(value, path, undefined, stated);
   const encoded = usesColumns ? encodeData(value, false) : encodePlain(value);
   if (encoded instanceof Uint8Array) return payloadOfKind(PayloadKind.plain, encoded);
   return encoded ?? (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
@@ -119,13 +140,13 @@ function clonePayload(
   value: unknown,
   path: string,
   addressOf?: AddressOf,
-  checksum?: number,
+  stated?: Statement,
 ): Serialized | SlicedPayload {
   const { body, buffers } = encodeCloneInSlices(value, path, { addressOf });
   const usual = buffers.length === 0
     ? JAVASCRIPT_HEADER
     : { "serializer": "javascript", "num-sub-frames": 1 + buffers.length };
-  const header = checksum === undefined ? usual : { ...usual, checksum };
+  const header = stated === undefined ? usual : { ...usual, ...stated };
   return body instanceof Uint8Array
     ? new Serialized(header, [body, ...buffers])
     : new SlicedPayload(header, [body, ...buffers]);

@@ -258,6 +258,10 @@ export function handleWorker(
       return workers.changeThreads(m, ws, message.nthreads);
     case "log-event":
       return workers.logEvent(m, ws, message);
+    case "rows-counted":
+      return m.features.jobs.rowsCounted(ws, message);
+    case "permits-used":
+      return m.features.limiters.permitsUsed(ws, message);
     case "job-programs":
       return m.extensions.programsListed(m, ws, message);
     case "task-output":

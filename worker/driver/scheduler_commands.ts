@@ -23,8 +23,8 @@ import type { TaskSpans } from "./task_spans.ts";
 
 /** The methods of the driver that commands are dispatched to. */
 export interface CommandTarget {
-  /** Stores function bodies, and knows which programs are connected. */
-  readonly executor: Pick<Executor, "addFunction" | "removeFunctions" | "programs">;
+  /** Stores function bodies, knows which programs are connected, and reaches running tasks. */
+  readonly executor: Pick<Executor, "addFunction" | "removeFunctions" | "programs" | "grantPermits">;
   /** Creates tracing spans for tasks; undefined if tracing is off. */
   readonly spans?: Pick<TaskSpans, "stampArrival"> | undefined;
   /** Returns whether a task may fit in memory, and fails it otherwise. Default: all tasks do. */
@@ -140,6 +140,9 @@ export class SchedulerCommands {
           break;
         case "end-job-program":
           this.#effects.onEndProgram?.(command.job);
+          break;
+        case "permits-granted":
+          this.#driver.executor.grantPermits?.(command);
           break;
         case "tell-console":
           this.#effects.onConsole(command.wanted);

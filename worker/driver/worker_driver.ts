@@ -545,6 +545,7 @@ export class WorkerDriver {
       run_id: runId,
       nbytes: result.nbytes,
       checksum: checksumOf(result),
+      omissions: omissionsOf(result),
       type: pickledName(typename),
       typename,
       start: start + delay,
@@ -693,4 +694,9 @@ function checksumOf({ header, frames }: Serialized): number { // hot: per task
   // For an empty array, `crc32` may return 0 instead of its second argument.
   for (const frame of frames) if (frame.length > 0) sum = crc32(frame, sum);
   return sum | 0;
+}
+
+/** Returns the checksum of what a result lacks (`markIncomplete`); undefined if it is complete. */
+function omissionsOf({ header: { omissions } }: Serialized): number | undefined { // hot: per task
+  return typeof omissions === "number" ? omissions | 0 : undefined;
 }

@@ -7,14 +7,15 @@ import type { Address, Key } from "../../protocol/messages/types/field_validator
 export interface CurrentTask {
   /** The task's key, unique in the cluster. */
   readonly key: Key;
-  /** Number of this run, from 1; it grows with each retry after a failure. */
+  /** Number of this run, from 1; it grows with each retry. In a step of a Bag with options: of this row. */
   readonly attempt: number;
   /** Address of the worker that runs the task. */
   readonly worker: Address;
   /**
    * Aborted when the task is cancelled or exceeds its `timeout`. The task then has a grace period
    * (`distributed.worker.cancel-grace`, 1 s) to clean up; its return value is ignored. A loop that never
-   * yields to the event loop must read `currentTask().signal.aborted` again in each iteration.
+   * yields to the event loop must read `currentTask().signal.aborted` again in each iteration. In a step
+   * of a Bag with options, each call has its own signal, which the step's `timeout` aborts too.
    */
   readonly signal: AbortSignal;
 }
@@ -29,6 +30,9 @@ const PLACE = Symbol.for("@dask/distributed/currentTask");
  */
 const REPLAYS = Symbol.for("@dask/distributed/replayedTask");
 
+/** Key of the function, on a task, that finds the call within the task to which the calling code belongs. */
+const CALLS = Symbol.for("@dask/distributed/currentCall");
+
 /** Returns the task that runs in this thread at the moment, if there is one. */
 type FindTask = () => CurrentTask | undefined;
 
@@ -41,6 +45,11 @@ export function announceTasks(find: FindTask): void {
 export function announceReplays(find: FindTask): void {
   const before = Reflect.get(globalThis, REPLAYS) as FindTask | undefined; // of another copy of this package
   Object.defineProperty(globalThis, REPLAYS, { value: () => find() ?? before?.(), configurable: true });
+}
+
+/** Makes {@linkcode currentTask} return what `find` returns in place of `task`, unless that is undefined. */
+export function announceCalls(task: CurrentTask, find: FindTask): void {
+  Object.defineProperty(task, CALLS, { value: find, configurable: true });
 }
 
 /**
@@ -65,7 +74,7 @@ export function announceReplays(find: FindTask): void {
 export function currentTask(): CurrentTask {
   const find = Reflect.get(globalThis, PLACE) as FindTask | undefined;
   const task = find?.() ?? (Reflect.get(globalThis, REPLAYS) as FindTask | undefined)?.();
-  if (task !== undefined) return task;
+  if (task !== undefined) return (Reflect.get(task, CALLS) as FindTask | undefined)?.() ?? task;
   throw new DistributedError(
     "NO_TASK",
     "There is no current task: currentTask() works only in code that a worker runs as a task",

@@ -19,6 +19,7 @@ import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/mes
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
 import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
+import type { KeyedReport, PermitsGranted } from "../../protocol/messages/streams/running_tasks.ts";
 import type { Programs } from "./programs.ts";
 
 /** Calls of one actor by tasks. */
@@ -212,6 +213,8 @@ export interface Executor extends AsyncDisposable {
    * and the other tasks of that thread run again elsewhere. A thread that can't be stopped counts as lost.
    */
   abandon(key: Key, seconds: number): void;
+  /** Passes permits on to the running task that has asked for them, if it still runs. */
+  grantPermits?(message: PermitsGranted): void;
   /** Stores the body of a function (`docs/wire.md`), so that later requests can refer to its hash. */
   addFunction(hash: FunctionHash, body: Uint8Array): void;
   /** Returns the body of a function that was added. */
@@ -352,6 +355,8 @@ export interface ExecutorOptions {
   readonly callActor?: CallActor;
   /** Called when a task writes to its console, before the task's outcome. The output is also logged. */
   readonly onConsole?: (line: ConsoleLine) => void;
+  /** Called when a running task has a report for the scheduler, before the task's outcome. */
+  readonly onTaskReport?: (report: KeyedReport) => void;
 }
 
 /** Starts an executor, and resolves when it takes requests. */

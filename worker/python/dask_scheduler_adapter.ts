@@ -102,12 +102,14 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
     case "worker-threads":
     case "check-data":
     case "task-output":
+    case "rows-counted":
+    case "permits-used":
       return undefined;
     case "fetch-failed":
       logger.warning(message.reason); // the fetch is retried, as on Dask's workers
       return undefined;
     case "task-finished": {
-      const { checksum: _, ...known } = message;
+      const { checksum: _, omissions: __, ...known } = message;
       return known as unknown as RawMessage;
     }
     case "reschedule": {

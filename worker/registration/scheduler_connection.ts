@@ -27,6 +27,7 @@ import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_comm
 import { Heartbeats } from "./heartbeats.ts";
 import { inRetiringGroups, type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
+import type { KeyedReport } from "../../protocol/messages/streams/running_tasks.ts";
 import { TaskOutputSender } from "./task_output_sender.ts";
 import type { WorkerInfoReporter } from "./worker_info_reporter.ts";
 
@@ -160,6 +161,11 @@ export class SchedulerConnection {
     this.#hasJournal = reply.journal === true;
     this.output.resume();
     return reply;
+  }
+
+  /** Passes on the report of a running task, unless the scheduler is away. Tasks repeat what matters. */
+  report(report: KeyedReport): void {
+    if (this.#isRegistered) this.#stream.send(report);
   }
 
   #newHeartbeats(): Heartbeats {

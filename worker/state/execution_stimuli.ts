@@ -59,6 +59,7 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): Task
   ts.addStartStop({ action: "compute", start, stop });
   ts.nbytes = nbytes;
   ts.checksum = stimulus.checksum;
+  ts.omissions = stimulus.omissions;
   ts.type = stimulus.type;
   ts.typename = stimulus.typename;
   ts.thread = stimulus.thread;

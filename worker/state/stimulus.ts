@@ -27,6 +27,7 @@ export interface ExecuteSuccess {
   /** Bytes of the serialized result. */
   readonly nbytes: number;
   readonly checksum?: number;
+  readonly omissions?: number | undefined;
   /** Pickle of the result's type, or of its name. */
   readonly type: Uint8Array;
   /** Name of the result's type. */

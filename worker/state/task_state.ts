@@ -188,6 +188,8 @@ export class TaskState implements HeapItem {
   nbytes: number = -1;
   /** Checksum of the result; undefined unless this worker computed it. */
   checksum: number | undefined = undefined;
+  /** Checksum of what the result lacks; undefined unless this worker computed it, and it is incomplete. */
+  omissions: number | undefined = undefined;
   /** Pickle of the result's type, or of its name; `null` if unknown. */
   type: Uint8Array | null = null;
   /** Name of the result's type. */

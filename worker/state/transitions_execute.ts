@@ -198,6 +198,7 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   ts.finishedRunId = success === null ? ts.runId : success.run_id;
   const message = finishedMessage(ts, ts.finishedRunId, m.stimulusId);
   if (ts.checksum !== undefined) message.checksum = ts.checksum;
+  if (ts.omissions !== undefined) message.omissions = ts.omissions;
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);
 }

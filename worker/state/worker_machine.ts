@@ -332,7 +332,7 @@ export class WorkerMachine {
     this.clearHolders(ts);
     ts.clearWaitingFor();
     ts.nbytes = -1;
-    ts.checksum = undefined;
+    ts.checksum = ts.omissions = undefined;
     ts.previous = State.NONE;
     ts.next = State.NONE;
     ts.done = false;

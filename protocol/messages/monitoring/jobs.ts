@@ -1,5 +1,6 @@
 /** Job records, as the scheduler sends them to the dashboard, the terminal and clients. */
 
+import type { StepRows } from "../streams/running_tasks.ts";
 import type { Key } from "../types/field_validators.ts";
 
 /** The id of a job: a short hexadecimal text that no other job has, also after a restart. */
@@ -37,6 +38,12 @@ export interface FunctionTotals extends TaskCounts {
   /** Number of runs that ended, successful or not. */
   readonly runs: number;
   /** Total duration of those runs, in seconds. */
+  readonly seconds: number;
+}
+
+/** The rows of one step of a job's Bags. Rows that come from a cache are not counted. */
+export interface StepTotals extends StepRows {
+  /** Seconds in which at least one task ran the step. */
   readonly seconds: number;
 }
 
@@ -90,6 +97,8 @@ export interface JobSummary {
   readonly exitCode: number | null;
   /** The sums over all functions. */
   readonly tasks: TaskCounts;
+  /** The rows of the steps of its Bags, in the order in which they began. */
+  readonly steps: readonly StepTotals[];
 }
 
 /** A page of the list of jobs. */

@@ -78,7 +78,7 @@ function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
 
 const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   op: "task-finished",
-  size: 12,
+  size: 13,
   fits: ({ startstops, metadata }) => startstops.at(-1)?.action === "compute" && isEmpty(metadata),
   write(message, to) {
     const { startstops } = message;
@@ -95,6 +95,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     to.repeated(message.stimulus_id);
     to.value(message.result);
     to.value(message.checksum);
+    to.repeated(message.omissions ?? null);
   },
   read: (from) => ({
     op: "task-finished",
@@ -109,6 +110,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     stimulus_id: from.repeated(),
     result: from.next() ?? undefined,
     checksum: from.next() ?? undefined,
+    omissions: from.repeated() ?? undefined,
     metadata: EMPTY,
   }),
 };

@@ -4,6 +4,7 @@
  */
 
 import { parseEndJobProgram } from "./detached_programs.ts";
+import { parsePermitsGranted } from "./running_tasks.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import {
   type Address,
@@ -432,6 +433,7 @@ export const WORKER_COMMANDS = named({
   "program-left": { access: THE_SCHEDULER, parse: aboutProgram("program-left") },
   "end-job-program": { access: THE_SCHEDULER, parse: parseEndJobProgram },
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
+  "permits-granted": { access: THE_SCHEDULER, parse: parsePermitsGranted },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
   ...REJOIN_COMMANDS,
   ...TRUST_COMMANDS,

@@ -7,6 +7,7 @@ import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import { parseJobPrograms } from "./detached_programs.ts";
 import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
+import { parsePermitsUsed, parseRowsCounted } from "./running_tasks.ts";
 import {
   type Address,
   checkAboutKey,
@@ -80,6 +81,8 @@ export interface TaskFinished {
   readonly result?: Uint8Array;
   /** Not in Dask: a signed 32-bit integer that equal results share. Absent if another worker computed it. */
   readonly checksum?: number;
+  /** Not in Dask: a signed 32-bit checksum of what the result lacks. Absent if it is complete. */
+  readonly omissions?: number;
 }
 
 /** Worker → scheduler: a task failed. */
@@ -235,7 +238,8 @@ function parseTaskFinished(message: RawMessage): TaskFinished { // hot: per task
   checkNumber(message, "run_id");
   checkSize(message, "nbytes");
   checkName(message, "typename");
-  const { result, checksum } = message as { readonly result?: unknown; readonly checksum?: unknown };
+  const { result, checksum, omissions } = message as { readonly [Field in keyof TaskFinished]?: unknown };
+  if (omissions !== undefined && !Number.isInteger(omissions)) refuse(message, "omissions", "an integer");
   if (checksum !== undefined && !Number.isInteger(checksum)) refuse(message, "checksum", "an integer");
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
   checkStartStops(message);
@@ -363,6 +367,8 @@ export const WORKER_STREAM = named({
   "keep-alive": { access: WORKERS, parse: unchecked<KeepAlive> },
   "log-event": { access: WORKERS, parse: parseLogEvent },
   "task-output": { access: WORKERS, parse: parseTaskOutput },
+  "rows-counted": { access: WORKERS, parse: parseRowsCounted },
+  "permits-used": { access: WORKERS, parse: parsePermitsUsed },
   "job-programs": { access: WORKERS, parse: parseJobPrograms },
   "program-output": { access: WORKERS, parse: parseProgramOutput },
   "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },

@@ -1,5 +1,7 @@
 /** Retry policies: back-off and error filters for failed tasks. Not in Dask, which retries immediately. */
 
+import { assert } from "../../../internal/assert.ts";
+import { fnv1a } from "../../../internal/hash.ts";
 import { isName, isRecord } from "./field_validators.ts";
 
 /** Maximum number of error names in a policy. */
@@ -32,4 +34,25 @@ export function isRetryPolicy(value: unknown): value is RetryPolicy {
 
 function isBetween(value: unknown, least: number, most: number): boolean {
   return typeof value === "number" && value >= least && value <= most;
+}
+
+/** Returns the retry delay in seconds after the task or row `key` has failed `failures` times. */
+export function retryDelayOf(
+  { delay, factor, max_delay, jitter }: RetryPolicy,
+  key: string,
+  failures: number,
+): number {
+  assert(failures > 0, "Cannot compute a retry delay for a task that has not failed");
+  return Math.min(delay * factor ** (failures - 1), max_delay) *
+    (1 - jitter * hashToFraction(`${failures} ${key}`));
+}
+
+/**
+ * Hashes a string to a number from 0 to 1. The state machine uses no randomness, so that it can be replayed.
+ */
+function hashToFraction(text: string): number {
+  let hash = fnv1a(text);
+  // Mix the bits once more, because keys often differ only in their last character.
+  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d);
+  return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;
 }

@@ -22,6 +22,13 @@ export interface TaskLimit {
   readonly concurrency?: number;
 }
 
+/**
+ * The annotation with the {@linkcode TaskLimit} on the calls that a task makes while it runs. Such a task
+ * borrows a permit for each call, and also has a limit of its own. Without a name, the tasks that share that
+ * one, and have the same numbers, share the limit on their calls.
+ */
+export const CALL_LIMIT = "dask.call_limit";
+
 /** Whether `value` is a {@linkcode TaskLimit}. */
 export function isTaskLimit(value: unknown): value is TaskLimit {
   if (!isRecord(value)) return false;

@@ -5,9 +5,11 @@
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
+import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
+import { addRows } from "../../state/features/jobs/row_counts.ts";
 import { isDone } from "../../state/features/jobs/task_counts.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
@@ -26,6 +28,8 @@ export interface ProgressReport {
   readonly failures?: number;
   /** Not in Dask: number of the named tasks that failed or were cancelled, if the bar goes on after those. */
   readonly errors?: number;
+  /** Not in Dask: the rows of the steps of Bags. Absent if there are none. */
+  readonly steps?: readonly StepRows[];
   /** The outcome; null while tasks remain. */
   readonly status: "finished" | "error" | null;
   /** Key of the task that failed or was cancelled, if `status` is `"error"`. */
@@ -52,6 +56,8 @@ interface Watch {
   readonly remaining: Record<string, number>;
   /** Number of failed runs of each task that has any. */
   readonly failures: Map<TaskState, number>;
+  /** The rows of the tasks' steps, by name. */
+  readonly steps: Map<string, StepRows>;
   /** Sum of `failures`. */
   failureCount: number;
   /** If the bar goes on after failures: the named tasks that have not ended. Otherwise null. */
@@ -111,6 +117,12 @@ export class Progress implements Extension {
     this.#arrivals.arrived(m, keys);
   }
 
+  rowsCounted(ts: TaskState, changes: readonly StepRows[]): void {
+    for (const { groups, steps } of this.#watches.values()) {
+      if (groups.has(ts)) { for (const change of changes) addRows(steps, change); }
+    }
+  }
+
   /** Updates the progress bars that track a task whose state changed. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     for (const watch of this.#watches.values()) {
@@ -145,6 +157,7 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
     all,
     remaining,
     failures: new Map(),
+    steps: new Map(),
     failureCount: 0,
     open: toTheEnd ? new Set(tasks.filter((ts) => left.has(ts))) : null,
     errors: [],
@@ -153,6 +166,7 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
   };
   for (const ts of found) {
     m.extensions.watch(ts);
+    for (const rows of m.features.jobs.rowsOf(ts)) addRows(watch.steps, rows);
     countFailures(watch, ts);
   }
   if (first !== undefined) { for (const ts of toTheEnd ? open.failed : [first]) note(m, watch, ts); }
@@ -221,8 +235,10 @@ function end(m: SchedulerMachine, watch: Watch, how: End): void {
   for (const ts of watch.groups.keys()) m.extensions.unwatch(ts);
 }
 
-function reportOf({ by, groups, left, all, remaining, failureCount, errors, end }: Watch): ProgressReport {
+function reportOf(watch: Watch): ProgressReport {
+  const { by, groups, left, all, remaining, failureCount, errors, steps, end } = watch;
   const state = {
+    ...steps.size > 0 && { steps: [...steps.values()] },
     ...failureCount > 0 && { failures: failureCount },
     ...errors.length > 0 && { errors: errors.length },
     ...end ?? { status: null },

@@ -114,9 +114,9 @@ function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
   if (cause === "direct-copies") {
     return "its inputs are being copied from relayed workers, from which Python workers can't fetch";
   }
-  const { concurrency, rates, holders, waiting } = cause;
+  const { concurrency, rates, inUse, waiting } = cause;
   const limit = ts.limit?.name === undefined ? "its limit" : `its limit "${ts.limit.name}"`;
-  const allowed = holders.size >= concurrency
+  const allowed = inUse >= concurrency
     ? `${count(concurrency, "task")} at once`
     : rates.map(([starts, seconds]) => `${count(starts, "start")} per ${seconds} s`).join(" and ");
   return `${limit} allows ${allowed}, with ${count(waiting.size, "task")} waiting`;

@@ -793,7 +793,7 @@ export function place(columns, width, height) {
 export const JOB_JS: string = `/** The page of one job, and the list of its failed tasks. Both show the job's record. */
 
 import { durationOf } from "./jobs.js";
-import { doneText, failuresLink, progressBar, setbacks, totalOf } from "./progress.js";
+import { doneText, failuresLink, progressBar, setbacks, stepTable, totalOf } from "./progress.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
 import {
@@ -844,6 +844,7 @@ export const jobView = {
           ["Id", id],
         ]),
       ),
+      job.steps.length > 0 && panel("Rows", stepTable(job.steps)),
       job.functions.length > 0 && panel("Functions", functionTable(job)),
       tasks.failed > 0 && panel(
         "Failures",
@@ -1112,7 +1113,7 @@ function eventText(event) {
 export const OVERVIEW_JS: string = `/** The view Overview: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
 import { Columns, Line } from "./charts.js";
-import { doneText, progressBar, setbacks } from "./progress.js";
+import { doneText, progressBar, setbacks, stepTable } from "./progress.js";
 import { href } from "./route.js";
 import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
@@ -1367,6 +1368,7 @@ function progressOf({ jobs, functions, functionCount }) {
       { class: "job" },
       createElement("h3", {}, jobLink(job), " ", stateMark(job.state)),
       note(...withCommas(\`\${doneText(job.tasks)} tasks done\`, ...setbacks(job.tasks, job.id, ""))),
+      job.steps.length > 0 && stepTable(job.steps),
       createElement(
         "ul",
         {},
@@ -2372,9 +2374,11 @@ export const PROGRESS_JS: string = `/** Shows the task counts of a job, or of on
 
 import { href } from "./route.js";
 import { counted, createElement, number } from "./tools.js";
-import { link } from "./widgets.js";
+import { link, table } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").TaskCounts} TaskCounts */
+
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").StepTotals} StepTotals */
 
 /** @param {TaskCounts} counts */
 export function totalOf({ pending, done, failed, skipped, cancelled }) {
@@ -2437,6 +2441,20 @@ export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
     cancelled > 0 && \`\${number(cancelled)} cancelled\`,
     retried > 0 && \`\${counted(retried, "attempt")} retried\`,
   ];
+}
+
+/**
+ * Returns a table of the rows that the steps of a job's Bags have handled.
+ *
+ * @param {readonly StepTotals[]} steps
+ */
+export function stepTable(steps) {
+  const rows = steps.map(({ name, done, failed, seconds }) => {
+    const rate = done / seconds;
+    const perSecond = seconds === 0 ? "" : rate < 10 ? rate.toFixed(2) : number(Math.round(rate));
+    return [name, number(done), number(failed), perSecond];
+  });
+  return table("Rows by step", ["Step", "Rows done", "Rows failed", "Rows a second"], rows);
 }
 `;
 

@@ -1,7 +1,7 @@
 /** The page of one job, and the list of its failed tasks. Both show the job's record. */
 
 import { durationOf } from "./jobs.js";
-import { doneText, failuresLink, progressBar, setbacks, totalOf } from "./progress.js";
+import { doneText, failuresLink, progressBar, setbacks, stepTable, totalOf } from "./progress.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
 import {
@@ -52,6 +52,7 @@ export const jobView = {
           ["Id", id],
         ]),
       ),
+      job.steps.length > 0 && panel("Rows", stepTable(job.steps)),
       job.functions.length > 0 && panel("Functions", functionTable(job)),
       tasks.failed > 0 && panel(
         "Failures",

@@ -1,7 +1,7 @@
 /** The view Overview: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
 import { Columns, Line } from "./charts.js";
-import { doneText, progressBar, setbacks } from "./progress.js";
+import { doneText, progressBar, setbacks, stepTable } from "./progress.js";
 import { href } from "./route.js";
 import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
@@ -256,6 +256,7 @@ function progressOf({ jobs, functions, functionCount }) {
       { class: "job" },
       createElement("h3", {}, jobLink(job), " ", stateMark(job.state)),
       note(...withCommas(`${doneText(job.tasks)} tasks done`, ...setbacks(job.tasks, job.id, ""))),
+      job.steps.length > 0 && stepTable(job.steps),
       createElement(
         "ul",
         {},

@@ -2,9 +2,11 @@
 
 import { href } from "./route.js";
 import { counted, createElement, number } from "./tools.js";
-import { link } from "./widgets.js";
+import { link, table } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").TaskCounts} TaskCounts */
+
+/** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").StepTotals} StepTotals */
 
 /** @param {TaskCounts} counts */
 export function totalOf({ pending, done, failed, skipped, cancelled }) {
@@ -67,4 +69,18 @@ export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
     cancelled > 0 && `${number(cancelled)} cancelled`,
     retried > 0 && `${counted(retried, "attempt")} retried`,
   ];
+}
+
+/**
+ * Returns a table of the rows that the steps of a job's Bags have handled.
+ *
+ * @param {readonly StepTotals[]} steps
+ */
+export function stepTable(steps) {
+  const rows = steps.map(({ name, done, failed, seconds }) => {
+    const rate = done / seconds;
+    const perSecond = seconds === 0 ? "" : rate < 10 ? rate.toFixed(2) : number(Math.round(rate));
+    return [name, number(done), number(failed), perSecond];
+  });
+  return table("Rows by step", ["Step", "Rows done", "Rows failed", "Rows a second"], rows);
 }

@@ -90,7 +90,7 @@ export class Features implements FeatureHooks {
 
     // Then those that start tasks, or answer requests.
     this.retries = this.#add(new Retries(m));
-    this.limiters = this.#add(new Limiters(m));
+    this.limiters = this.#add(new Limiters(m, this.disconnectedClients.suspended));
     this.directCopies = this.#add(new DirectCopies(m));
     this.holdBack = this.#add(
       new HoldBack(m, this.retries, this.disconnectedClients.suspended, this.limiters, this.directCopies),

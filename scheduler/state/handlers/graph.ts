@@ -28,6 +28,7 @@ import type { Admission, Place } from "../model/feature_hooks.ts";
 import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { nameBeforeToken, taskName } from "../../../protocol/messages/types/key_split.ts";
+import { CALL_LIMIT } from "../../../protocol/messages/types/task_limit.ts";
 import { keyInUse } from "../../../protocol/messages/types/keys.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
@@ -421,7 +422,8 @@ export function startTasks(m: SchedulerMachine, cs: ClientState, { created, know
  */
 function warnOfConcurrency(m: SchedulerMachine, cs: ClientState, graph: UpdateGraph): void {
   const { annotations, variants } = graph; // hot: per batch
-  const concurrency = (annotations.limit ?? variants?.find(({ limit }) => limit)?.limit)?.concurrency;
+  const limited = limitsThreads(annotations) ? annotations : variants?.find(limitsThreads);
+  const concurrency = limited?.limit?.concurrency;
   if (concurrency === undefined || cs.isWarnedOfConcurrency) return;
   const slots = m.pool("deno").nthreads;
   if (slots === 0 || concurrency <= slots || cs.wantsWhat.size <= slots) return;
@@ -431,4 +433,9 @@ function warnOfConcurrency(m: SchedulerMachine, cs: ClientState, graph: UpdateGr
     "mostly wait, raise tasksPerThread: an option of Client.connect and LocalCluster.start, and the " +
     "worker's flag --tasks-per-thread";
   m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, text] });
+}
+
+/** Whether tasks have a limit, and need a thread each. Those that borrow permits give theirs up. */
+function limitsThreads({ limit, own }: GraphAnnotations): boolean { // hot: per batch
+  return limit !== undefined && own?.[CALL_LIMIT] === undefined;
 }

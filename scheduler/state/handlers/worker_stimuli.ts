@@ -76,8 +76,8 @@ export function taskFinished(m: SchedulerMachine, ws: WorkerState, message: Task
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
   } else if (ts.processingOn === ws) {
-    const isIntercepted = ts.checksum !== null && m.features.changedResults.intercepts(ts, message);
-    if (!isIntercepted) finishRun(m, ts, ws, message);
+    const mayDiffer = ts.checksum !== null || message.omissions !== undefined;
+    if (!mayDiffer || !m.features.changedResults.intercepts(ts, message)) finishRun(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
     // Tell the worker to free the stray result. A task in the state `waiting` is skipped, because `free-keys`
     // was already sent when that task was released.

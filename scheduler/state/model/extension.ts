@@ -15,6 +15,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
 import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
@@ -69,6 +70,8 @@ export interface Extension {
   logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown): void;
   /** A worker sent console output of a job. */
   outputArrived?(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void;
+  /** The rows of a task's steps have changed by these numbers. */
+  rowsCounted?(ts: TaskState, changes: readonly StepRows[]): void;
   /** A worker listed the programs of its detached jobs. */
   programsListed?(m: SchedulerMachine, ws: WorkerState, message: JobPrograms): void;
   /** Workers gained or lost replicas. Called once per batch of stimuli. */
@@ -239,6 +242,10 @@ export class Extensions {
 
   outputArrived(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void {
     for (const extension of this.#all) extension.outputArrived?.(m, ws, message);
+  }
+
+  rowsCounted(ts: TaskState, changes: readonly StepRows[]): void {
+    for (const extension of this.#all) extension.rowsCounted?.(ts, changes);
   }
 
   programsListed(m: SchedulerMachine, ws: WorkerState, message: JobPrograms): void {

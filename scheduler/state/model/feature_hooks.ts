@@ -50,8 +50,8 @@ export interface LimitUse {
   readonly concurrency: number;
   /** The rates that apply. */
   readonly rates: readonly Rate[];
-  /** The tasks that have a permit. */
-  readonly holders: { readonly size: number };
+  /** Number of permits that tasks, and the calls of running tasks, hold. */
+  readonly inUse: number;
   /** The tasks that wait for a permit. */
   readonly waiting: { readonly size: number };
 }

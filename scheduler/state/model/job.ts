@@ -10,7 +10,9 @@ import type {
   JobRun,
   JobState,
   JobSummary,
+  StepTotals,
 } from "../../../protocol/messages/monitoring/jobs.ts";
+import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 
 /** Maximum number of functions that a job counts separately. */
@@ -122,6 +124,10 @@ export class Job implements JobOrigin {
   readonly programs: Map<ProgramId, boolean> = new Map();
   /** The tallies by name, in the order of their first tasks. */
   readonly tallies: Map<string, Tally> = new StringMap();
+  /** The rows of the steps of its Bags, by name. */
+  readonly steps: Map<string, StepRows> = new Map();
+  /** For each step: the seconds in which it has run, and the time up to which those are counted. */
+  readonly stepTimes: Map<string, { readonly seconds: number; readonly until: number }> = new Map();
   /** Number of pending tasks of all functions. */
   pending = 0;
   /** The slowest runs, slowest first. Replaced at each change. */
@@ -175,7 +181,16 @@ export class Job implements JobOrigin {
     }
     const isOutlived = state === "running" && this.isClosed;
     const reason = isOutlived ? "its program has ended, but some of its tasks are still needed" : this.reason;
-    return { id, name, owner: owner?.name ?? "", state, reason, started, ended, worker, exitCode, tasks };
+    const counts = { tasks, steps: this.stepTotals() };
+    return { id, name, owner: owner?.name ?? "", state, reason, started, ended, worker, exitCode, ...counts };
+  }
+
+  /** Returns the rows and times of the steps of its Bags. */
+  stepTotals(): StepTotals[] {
+    return Array.from(
+      this.steps.values(),
+      (rows) => ({ ...rows, seconds: this.stepTimes.get(rows.name)?.seconds ?? 0 }),
+    );
   }
 
   /** Returns the whole record, with its errors. */

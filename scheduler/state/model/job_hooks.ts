@@ -2,6 +2,7 @@
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
+import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Job, JobOrigin } from "./job.ts";
 import type { ErrorPayload } from "./task_details.ts";
@@ -71,6 +72,8 @@ export interface JobHooks {
   taskMoved(ts: TaskState): void;
   /** A run has ended, and its task has its new state. `seconds` is undefined if the duration is not known. */
   taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void;
+  /** Returns the rows that the latest run of a Bag's task has reported. */
+  rowsOf(ts: TaskState): Iterable<StepRows>;
   /** A client has left, and all keys that it wanted were released. */
   clientLeft(cs: ClientState): void;
 }

@@ -231,6 +231,10 @@ export interface JobFact {
     & { readonly name: string }
     & Readonly<Record<CounterFact[2] | "retried" | "runs" | "seconds", number>>
   )[];
+  /** Absent if the job has no Bag. */
+  readonly steps?: readonly (
+    { readonly name: string } & Readonly<Record<"done" | "failed" | "seconds", number>>
+  )[];
   readonly slowest: readonly (NamedTaskFact & { readonly seconds: number; readonly hasFailed: boolean })[];
 }
 

@@ -11,7 +11,12 @@ import {
 import type { SkipRule } from "../../../protocol/messages/functions/cached_tasks.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
-import type { Rate, TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
+import {
+  CALL_LIMIT,
+  isTaskLimit,
+  type Rate,
+  type TaskLimit,
+} from "../../../protocol/messages/types/task_limit.ts";
 
 /** The error of a failed task, as sent to clients. */
 export type ErrorPayload = ClientTaskErred["exception"];
@@ -67,6 +72,16 @@ export function limitSpecOf(limit: TaskLimit, client: ClientId): LimitSpec {
     numbers,
     id: name === undefined ? `own ${numbers} ${client}` : `named ${name}`,
   };
+}
+
+/** Returns the limit on the calls of a task, from its annotation and its own limit; undefined for none. */
+export function callLimitOf(
+  { annotations, limit, submitter }: Pick<DetailedTask, "annotations" | "limit" | "submitter">,
+): LimitSpec | undefined {
+  const calls = annotations[CALL_LIMIT];
+  if (limit === null || submitter === null || !isTaskLimit(calls)) return undefined;
+  const spec = limitSpecOf(calls, submitter);
+  return calls.name === undefined ? { ...spec, id: `calls ${spec.numbers} ${limit.id}` } : spec;
 }
 
 /** Storage for the fields of {@linkcode DetailedTask}. Each field is documented there. */

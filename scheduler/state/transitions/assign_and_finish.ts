@@ -145,7 +145,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   assert(ts.waitingOn.size === 0, "A task finished before its inputs were ready");
   assert(ts.whoHas.size === 0, "A task that just finished already has holders");
   addReplica(m, ts, ws);
-  if (!ts.isPure && !ts.isActor) ts.checksum = finished.checksum ?? ts.checksum;
+  if (ts.isPure) ts.checksum = finished.omissions ?? null;
+  else if (!ts.isActor) ts.checksum = finished.checksum ?? ts.checksum;
   if (ts.exposure === Exposure.NONE) ts.exposure = Exposure.COMPUTED;
   ts.isDeferred = false;
   noteSmallResult(m, ts, finished.result);

@@ -5,6 +5,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
+import type { PermitsGranted, TaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ConsoleReport } from "../output_limit.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";
@@ -56,6 +57,7 @@ export type ThreadCommand =
     /** The message. */
     readonly message: ProxyMessage;
   }
+  | Omit<PermitsGranted, "key">
   | {
     readonly op: "collect-garbage";
     /** Whether memory is tight. */
@@ -118,6 +120,14 @@ export type ThreadReport<Large = ArrayBufferLike> =
     readonly text: string;
   }
   | ConsoleReport
+  | {
+    /** A running task has a report for the scheduler. */
+    readonly op: "task-report";
+    /** Slot of the task. */
+    readonly slot: number;
+    /** The report. */
+    readonly report: TaskReport;
+  }
   | {
     /** A task has seceded: it frees its thread for other tasks while it waits for them. */
     readonly op: "secede";

@@ -29,6 +29,7 @@ import type { Slots } from "../channel/slots.ts";
 import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/task_actors.ts";
 import { ProxiedConnections } from "./proxied_connections.ts";
+import { TaskChannels } from "./task/task_channels.ts";
 import { watchUnlisted } from "./actors/thread_activity.ts";
 import { setHooks } from "./modules/module_versions.ts";
 import type { ActiveTasks } from "./task/active_tasks.ts";
@@ -140,6 +141,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
   });
   const connections = new ProxiedConnections((message) => post({ op: "proxy", message }), pauses);
+  const channels = new TaskChannels();
   registerTaskServices({
     scheduler: settings.scheduler,
     clientSettings: settings.clientSettings,
@@ -148,6 +150,11 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     program: () => loop.program.id,
     open: (address, expect, first) => connections.open(address, expect, first),
     secede: () => loop.secede(loop.tasks.caller()),
+    channel() {
+      const run = loop.tasks.caller();
+      return run &&
+        channels.open((report) => run.isEnded || post({ op: "task-report", slot: run.slot, report }));
+    },
     noteClient: () => noteClient(loop.tasks),
   });
   captureConsole((level, text) => output.write(level, text, loop.tasks.slot));
@@ -187,6 +194,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     else if (command.op === "interrupt") loop.tasks.interrupt(command.slot);
     else if (command.op === "sampler") loop.tasks.yieldToSampler();
     else if (command.op === "proxy") connections.handle(command.message);
+    else if (command.op === "permits-granted") channels.grant(command);
     else if (command.op === "calls") calls.handle(command);
     else loop.handle(command);
   };

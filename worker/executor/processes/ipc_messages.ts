@@ -11,6 +11,7 @@ import {
 } from "../../../protocol/messages/types/field_validators.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import { isLineLevel } from "../../../protocol/messages/streams/job_output.ts";
+import { parseTaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
@@ -229,6 +230,9 @@ function taskReport(
     case "secede":
       check(typeof slot === "number");
       return { op, slot };
+    case "task-report":
+      check(typeof slot === "number" && isRecord(record["report"]));
+      return { op, slot, report: parseTaskReport(record["report"]) };
     case "proxy":
       return { op, message: linkMessage(record["message"], arena) };
     case "ready":

@@ -14,6 +14,7 @@ import {
   type ProxyServer,
 } from "../connection_proxy.ts";
 import type { ExecutorOptions } from "../executor.ts";
+import type { PermitsGranted } from "../../../protocol/messages/streams/running_tasks.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { Tenancy } from "../programs.ts";
 import type { Exit, Outcomes } from "../supervisor/events.ts";
@@ -22,8 +23,8 @@ import type { RunnerHost } from "./supervised_executor.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
-/** The executor's options that concern what tasks do: their connections, actor calls and console output. */
-export type GuestOptions = Pick<ExecutorOptions, "startProxy" | "callActor" | "onConsole">;
+/** The executor's options that concern what tasks do: their connections, actor calls, output and reports. */
+export type GuestOptions = Pick<ExecutorOptions, "startProxy" | "callActor" | "onConsole" | "onTaskReport">;
 
 /** A command that carries no frames. */
 export type ControlCommand = Exclude<ThreadCommand, { op: "run" | "calls" }>;
@@ -74,6 +75,10 @@ export abstract class GuestHandle<Large> {
     this.post({ op: "collect-garbage", isTight });
   }
 
+  grantPermits({ op, run, granted }: PermitsGranted): void {
+    this.post({ op, run, granted });
+  }
+
   disconnect(): void {
     this.#proxy?.close();
     this.calls.close();
@@ -93,7 +98,9 @@ export abstract class GuestHandle<Large> {
 
   /** Handles the reports that mean the same from a thread and from a process. */
   protected onReport(
-    report: Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" }> | SamplerReport,
+    report:
+      | Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" | "task-report" }>
+      | SamplerReport,
   ): void {
     if (report.op === "proxy") return this.#onProxyMessage(report.message);
     if (report.op === "sampling" || report.op === "sampled") return this.onSamplerReport?.(report);
@@ -104,6 +111,8 @@ export abstract class GuestHandle<Large> {
     const task = this.runner.inSlot(report.slot);
     if (report.op === "log") {
       logFromTask(report, task?.request, this.#options.onConsole);
+    } else if (report.op === "task-report") {
+      if (task !== undefined) this.#options.onTaskReport?.({ ...report.report, key: task.request.key });
     } else if (report.op === "exit") {
       this.#hasAnnouncedExit = true;
       this.culprit ??= task;

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import { mergeSampled, type SampledTasks } from "../../../protocol/messages/monitoring/sampled_calls.ts";
+import type { PermitsGranted } from "../../../protocol/messages/streams/running_tasks.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { NOBODY, SLOTS } from "../channel/slots.ts";
 import type {
@@ -36,6 +37,7 @@ export interface RunnerHandle extends SamplerHandle {
   /** Answers with the event `withdrawn`, at once or later. */
   withdraw(slots: readonly number[], includesFinished: boolean): void;
   interrupt(task: Task, isDue: boolean): void;
+  grantPermits(message: PermitsGranted): void;
   countStops(): void;
   close(): void;
   terminate(): void;
@@ -174,6 +176,11 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
     this.withdraw([key]);
     const task = this.supervisor.task(key);
     return task?.runner !== undefined && !this.#handleOf(task.runner).hasFinished(task);
+  }
+
+  grantPermits(message: PermitsGranted): void {
+    const runner = this.supervisor.task(message.key)?.runner;
+    if (runner !== undefined) this.handles.get(runner)?.grantPermits(message);
   }
 
   functionBody(hash: FunctionHash): Uint8Array | undefined {

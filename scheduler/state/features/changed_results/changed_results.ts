@@ -1,7 +1,8 @@
 /**
  * Gives each Future one value. A task that is not pure keeps the checksum of its result. If the result is
  * lost and comes out different, the task fails, unless the first result has left no trace: no worker holds
- * anything that was computed from it, and no program has read either.
+ * anything that was computed from it, and no program has read either. The results of a pure task
+ * differ only in what they lack, such as the failed rows of a Bag, so it keeps the checksum of that.
  *
  * Clients report their reads only when they release a key. So those that still hold one of the results are
  * asked, and the task stays `processing` until they have answered.
@@ -41,8 +42,12 @@ export class ChangedResults implements ChangedResultHooks {
   }
 
   intercepts(ts: TaskState, finished: TaskFinished): boolean {
-    const { checksum } = finished;
-    const hasChanged = ts.checksum !== null && checksum !== undefined && checksum !== ts.checksum;
+    const { checksum, omissions = null } = finished;
+    const hasChanged = checksum !== undefined && (
+      ts.isPure
+        ? ts.exposure !== Exposure.NONE && omissions !== ts.checksum
+        : ts.checksum !== null && checksum !== ts.checksum
+    );
     if (hasChanged) this.#review({ ts, finished, unanswered: new Map() });
     return hasChanged;
   }
@@ -108,6 +113,7 @@ export class ChangedResults implements ChangedResultHooks {
     const failed = new Set([ts]);
     for (const one of failed) { // also visits tasks added during the loop
       one.checksum = null;
+      if (one.isPure) one.exposure = Exposure.NONE; // or its next result would have to be complete
       this.#m.journal?.taskChanged(one);
       for (const dts of one.dependents) if (dts.state === State.ERRED) failed.add(dts);
     }

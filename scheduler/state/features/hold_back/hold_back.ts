@@ -93,6 +93,7 @@ export class HoldBack implements HoldBackHooks, Feature {
     for (const ts of this.#suspended.takeChanged()) {
       if (ts.processingOn !== null || ts.sentAheadTo !== null) {
         if (this.#suspended.has(ts)) sent.push(ts);
+        this.#limiters.reviewLoan(ts);
       } else if (ts.state > State.RELEASED && ts.state < State.PROCESSING && ts.waitingOn.size === 0) {
         if (this.#suspended.has(ts)) this.#limiters.remove(ts);
         ready.push(ts); // `stops` decides anew
@@ -109,6 +110,7 @@ export class HoldBack implements HoldBackHooks, Feature {
       ts.state === State.PROCESSING;
     if (ts.state !== State.WAITING) this.#copies.remove(ts);
     if (ts.state === State.FORGOTTEN) this.#retries.remove(ts);
+    if (ts.limit !== null && start === State.PROCESSING) this.#limiters.endLoan(ts);
     if (ts.limit !== null && !isUnderway) {
       // If no start was reported, as for a cancelled task or a lost worker, the task may have just started.
       if (start === State.PROCESSING) this.#limiters.noteStart(ts, this.#m.now);

@@ -33,6 +33,7 @@ export function jobFact(job: Job): JobFact {
     isClosed,
     programs,
     functions,
+    ...job.steps.size > 0 && { steps: job.stepTotals() },
     slowest,
   };
 }
@@ -47,6 +48,10 @@ export function restoredJob(id: string, fact: JobFact): Job {
   job.isClosed = fact.isClosed;
   job.slowest = fact.slowest;
   for (const [program, isConnected] of fact.programs) job.programs.set(program as ProgramId, isConnected);
+  for (const { seconds, ...rows } of fact.steps ?? []) {
+    job.steps.set(rows.name, rows);
+    job.stepTimes.set(rows.name, { seconds, until: -Infinity });
+  }
   for (const stored of fact.functions) {
     const tally = job.tallyOf(stored.name);
     tally.cancelled.size = stored.unfinished;

@@ -4,6 +4,11 @@
  */
 
 import type { JobState } from "../../../../protocol/messages/monitoring/jobs.ts";
+import type {
+  KeyedReport,
+  RowsCounted,
+  StepRows,
+} from "../../../../protocol/messages/streams/running_tasks.ts";
 import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { isTaskClient, type ProgramId, programOf } from "../../../../protocol/messages/types/programs.ts";
 import type { ClientState } from "../../model/client_state.ts";
@@ -19,6 +24,7 @@ import { settle } from "../../transitions/transitions.ts";
 import { jobFact, restoredCounters, restoredJob } from "./job_facts.ts";
 import { JobRegistry } from "./job_registry.ts";
 import { addFailure, addRun, removeFailure, rewriteErrors } from "./notable_tasks.ts";
+import { addToJob, RowCounts } from "./row_counts.ts";
 import { counterAfter, counterIn, firstCounter, jobsOf, validateCounts } from "./task_counts.ts";
 
 const DISCONNECTED = "its program disconnected without closing its client";
@@ -29,6 +35,7 @@ const RESTARTED = "its program did not survive a restart of the scheduler";
 export class Jobs implements JobHooks, Feature {
   readonly #m: SchedulerMachine;
   readonly #registry = new JobRegistry();
+  readonly #rows = new RowCounts();
   /**
    * Jobs that may have ended. That is decided after the stimulus, during which tasks are briefly released.
    */
@@ -228,6 +235,22 @@ export class Jobs implements JobHooks, Feature {
       tally.seconds += seconds;
       addRun(job, tally, ts, ws.name, seconds, hasFailed);
     }
+  }
+
+  /** Handles a running task's report of its rows. */
+  rowsCounted(ws: WorkerState, report: KeyedReport<RowsCounted>): void {
+    const ts = this.#m.tasks.get(report.key);
+    if (ts?.processingOn !== ws) return;
+    const changes = this.#rows.add(ts, report);
+    for (const job of jobsOf(ts)) {
+      addToJob(job, changes, report.seconds, this.#m.now);
+      this.#touch(job);
+    }
+    this.#m.extensions.rowsCounted(ts, changes);
+  }
+
+  rowsOf(ts: TaskState): Iterable<StepRows> {
+    return this.#rows.of(ts);
   }
 
   clientLeft(cs: ClientState): void {

@@ -6,14 +6,19 @@
  * against a rate until the task is known to have started, and for one period from that start. No period then
  * contains more real starts than the rate allows, even if delayed tasks start together.
  *
+ * Running tasks can also borrow permits, one for each call that they make (`loan.ts`). Borrowers and waiting
+ * tasks are served in the order of their priorities, so few tasks are half done at any time.
+ *
  * A journal stores one time for a rate, {@linkcode Limiter.resumesAt}, instead of all starts of a period.
  */
 
 import { assert } from "../../../../internal/assert.ts";
+import { Heap } from "../../../../internal/collections/heap.ts";
 import type { Rate } from "../../../../protocol/messages/types/task_limit.ts";
 import { TaskQueue } from "../../model/task_collections.ts";
 import type { LimitSpec } from "../../model/task_details.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import { runsBefore, type TaskState } from "../../model/task_state.ts";
+import type { Loan } from "./loan.ts";
 
 /** Seconds by which the even spacing of permits catches up, because timers are coarse and fire late. */
 const CATCH_UP_SECONDS = 0.02;
@@ -42,9 +47,16 @@ export class Limiter {
   /** Index in the heap of limiters. Owned by `Limiters`. */
   heapIndex = -1;
   readonly #permits = new Map<TaskState, Permit>();
+  readonly #loans = new Set<Loan>();
+  /** The loans that want another permit. */
+  readonly #borrowers = new Heap<Loan>((left, right) => runsBefore(left.ts, right.ts));
+  /** Number of permits that loans hold. */
+  #lent = 0;
+  /** Number of loans from before a restart whose permits are not known yet. They may be all. */
+  #unknownLoans = 0;
   /** The different numbers that the tasks here ask for, by their text. All of them apply. */
   readonly #specs = new Map<string, { readonly spec: LimitSpec; tasks: number }>();
-  /** Number of permits whose task is not known to have started. */
+  /** Number of permits whose task or call is not known to have started. */
   #unstarted = 0;
   /** Times of the latest starts, in ascending order. */
   #starts: number[] = [];
@@ -79,9 +91,19 @@ export class Limiter {
     return this.rates.reduce((most, [count, seconds]) => Math.max(most, seconds / count), 0);
   }
 
-  /** Number of tasks that wait or have a permit. */
+  /** Number of tasks that wait, have a permit, or borrow permits. */
   get size(): number {
-    return this.waiting.size + this.#permits.size;
+    return this.waiting.size + this.#permits.size + this.#loans.size;
+  }
+
+  /** Whether a task waits for a permit, for itself or for a call. */
+  get hasDemand(): boolean {
+    return this.waiting.size + this.#borrowers.size > 0;
+  }
+
+  /** Number of permits that tasks and calls hold. */
+  get inUse(): number {
+    return this.#permits.size + this.#lent;
   }
 
   /** The tasks that have a permit. */
@@ -105,7 +127,7 @@ export class Limiter {
 
   /** Earliest time of the next permit; `Infinity` if a task must first start or end. */
   get opensAt(): number {
-    if (this.#permits.size >= this.concurrency) return Infinity;
+    if (this.inUse >= this.concurrency || this.#unknownLoans > 0) return Infinity;
     let at = this.#nextAt;
     for (const [count, seconds] of this.rates) {
       const room = count - this.#unstarted;
@@ -124,19 +146,63 @@ export class Limiter {
   add(ts: TaskState, spec: LimitSpec): void {
     assert(!this.#permits.has(ts), "A task waits for a permit that it already has");
     this.waiting.push(ts);
+    this.#addSpec(spec);
+  }
+
+  #addSpec(spec: LimitSpec): void {
     const use = this.#specs.get(spec.numbers) ?? { spec, tasks: 0 };
     this.#specs.set(spec.numbers, use);
     if (use.tasks++ > 0 || spec.rate === undefined) return;
     this.#history = [Math.max(this.#history[0], spec.rate[0]), Math.max(this.#history[1], spec.rate[1])];
   }
 
-  /** Gives a permit to the waiting task with the highest priority, if there is room. Returns that task. */
-  grant(now: number): TaskState | undefined {
-    const ts = this.waiting.peek();
-    if (ts === undefined || this.opensAt > now) return undefined;
-    this.#permit(ts, { grantedAt: now, hasStarted: false });
+  #removeSpec({ numbers }: LimitSpec): void {
+    const use = this.#specs.get(numbers);
+    assert(use !== undefined, "The numbers of a task's limit are not recorded");
+    if (--use.tasks === 0) this.#specs.delete(numbers);
+  }
+
+  /** Gives a permit to the waiting task or borrower with the highest priority, if there is room. Returns it. */
+  grant(now: number): TaskState | Loan | undefined {
+    if (!this.hasDemand || this.opensAt > now) return undefined;
     this.#nextAt = Math.max(this.#nextAt, now - CATCH_UP_SECONDS) + this.#gap;
-    return ts;
+    const [ts, loan] = [this.waiting.peek(), this.#borrowers.peek()];
+    if (loan === undefined || (ts !== undefined && runsBefore(ts, loan.ts))) {
+      this.#permit(ts as TaskState, { grantedAt: now, hasStarted: false });
+      return ts;
+    }
+    this.changeLoan(loan, now, () => loan.granted++);
+    return loan;
+  }
+
+  /** Adds a loan without permits. */
+  addLoan(loan: Loan): void {
+    this.#loans.add(loan);
+    this.#addSpec(loan.spec);
+    if (loan.run === null) this.#unknownLoans++;
+  }
+
+  /** Calls `change`, which changes the fields of a loan. The calls that it starts count as started `now`. */
+  changeLoan(loan: Loan, now: number, change: () => void): void {
+    const { held, unstarted, started } = loan;
+    change();
+    this.#lent += loan.held - held;
+    this.#unstarted += loan.unstarted - unstarted;
+    this.#recordStarts(loan.started - started, now);
+    if (!loan.wantsPermit) this.#borrowers.remove(loan);
+    else if (!this.#borrowers.has(loan)) this.#borrowers.push(loan);
+  }
+
+  /** Takes back the permits of a loan. Its calls may have just started, also those of an unknown loan. */
+  removeLoan(loan: Loan, now: number): void {
+    this.changeLoan(loan, now, () => loan.asked = loan.started = loan.ended = loan.granted);
+    if (loan.run === null) {
+      this.#unknownLoans--;
+      const gap = this.#gap;
+      if (gap > 0) this.restore(Math.max(this.#nextAt, now + gap + MARGIN_SECONDS));
+    }
+    this.#loans.delete(loan);
+    this.#removeSpec(loan.spec);
   }
 
   /** Gives a waiting task the permit that it had before a restart, whether or not there is room. */
@@ -169,20 +235,23 @@ export class Limiter {
     if (permit === undefined || permit.hasStarted || !(at >= permit.grantedAt)) return false;
     permit.hasStarted = true;
     this.#unstarted--;
-    this.#evenAt = Math.max(this.#evenAt, at) + this.#gap;
-    const [most] = this.#history;
-    this.#starts.splice(this.#starts.findLastIndex((other) => other <= at) + 1, 0, at);
-    if (this.#starts.length > 2 * most) this.#starts.splice(0, this.#starts.length - most);
+    this.#recordStarts(1, at);
     return true;
+  }
+
+  #recordStarts(count: number, at: number): void {
+    if (count === 0) return;
+    this.#evenAt = Math.max(this.#evenAt, at) + count * this.#gap;
+    const [starts, [most]] = [this.#starts, this.#history];
+    const index = starts.findLastIndex((other) => other <= at) + 1;
+    for (let i = 0; i < Math.min(count, most); i++) starts.splice(index + i, 0, at);
+    if (starts.length > 2 * most) starts.splice(0, starts.length - most);
   }
 
   /** Removes a task, whether it waits or has a permit. A permit without a recorded start is not counted. */
   remove(ts: TaskState, spec: LimitSpec): void {
     if (this.#permits.get(ts)?.hasStarted === false) this.#unstarted--;
-    if (!this.#permits.delete(ts) && !this.waiting.remove(ts)) return;
-    const use = this.#specs.get(spec.numbers);
-    assert(use !== undefined, "The numbers of a task's limit are not recorded");
-    if (--use.tasks === 0) this.#specs.delete(spec.numbers);
+    if (this.#permits.delete(ts) || this.waiting.remove(ts)) this.#removeSpec(spec);
   }
 
   /** Shifts all times after the clock was set back by `seconds` (forward, if negative). */

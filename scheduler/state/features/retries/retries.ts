@@ -2,10 +2,8 @@
 
 import { assert } from "../../../../internal/assert.ts";
 import { Heap } from "../../../../internal/collections/heap.ts";
-import { fnv1a } from "../../../../internal/hash.ts";
 import type { TaskErred } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
-import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
+import { retryDelayOf } from "../../../../protocol/messages/types/retry_policy.ts";
 import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
 import type { Feature, RetryHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
@@ -115,25 +113,4 @@ function isAmong(names: readonly string[], { exception, exception_text: text }: 
   const name = typeof text === "string" ? text.slice(0, text.indexOf("(")) : "";
   if (names.includes(name) || names.includes("Error")) return true;
   return decodeError(exception).classNames?.some((one) => names.includes(one)) === true;
-}
-
-/** Returns the retry delay in seconds after a task has failed `failures` times. */
-export function retryDelayOf(
-  { delay, factor, max_delay, jitter }: RetryPolicy,
-  key: Key,
-  failures: number,
-): number {
-  assert(failures > 0, "Cannot compute a retry delay for a task that has not failed");
-  return Math.min(delay * factor ** (failures - 1), max_delay) *
-    (1 - jitter * hashToFraction(`${failures} ${key}`));
-}
-
-/**
- * Hashes a string to a number from 0 to 1. The state machine uses no randomness, so that it can be replayed.
- */
-function hashToFraction(text: string): number {
-  let hash = fnv1a(text);
-  // Mix the bits once more, because keys often differ only in their last character.
-  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d);
-  return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;
 }

@@ -4,7 +4,7 @@ import type { Key } from "../../../../protocol/messages/types/field_validators.t
 import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
-import { retryDelayOf } from "./retries.ts";
+import { retryDelayOf } from "../../../../protocol/messages/types/retry_policy.ts";
 
 const POLICY: RetryPolicy = { delay: 10, factor: 2, max_delay: 30, jitter: 0 };
 

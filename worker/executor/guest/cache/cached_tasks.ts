@@ -3,7 +3,7 @@
  *
  * 1. If no task needs its result, it returns a marker at once.
  * 2. If the cache has its result, it returns that.
- * 3. Otherwise it calls its function, and stores the result before it finishes.
+ * 3. Otherwise it calls its function, and stores the result before it finishes, unless that is incomplete.
  *
  * A task's inputs may have been skipped for an entry that is damaged, was deleted since, or is on another
  * worker's disk. The task then finds markers among its inputs, and has the scheduler run those again
@@ -17,7 +17,7 @@ import type {
   CachedTaskInfo,
   GraphRow,
 } from "../../../../protocol/messages/functions/cached_tasks.ts";
-import { deserializeValue, serializeValue } from "../../../../protocol/values/serialize.ts";
+import { deserializeValue, isIncomplete, serializeValue } from "../../../../protocol/values/serialize.ts";
 import { CacheFolder } from "../../../../runtime/cache/cache_folder.ts";
 import { type CurrentTask, currentTask } from "../../current_task.ts";
 import { InputsSkipped } from "../../reschedule.ts";
@@ -61,6 +61,7 @@ export class CachedTasks {
     this.#cache.checkPermission("write"); // before the work is done
     const value = await call(fn, args);
     checkStop(); // a function that was told to stop may have returned a partial result
+    if (isIncomplete(value)) return value;
     // Copy the result, because other code in this thread may change it while it is being written.
     const result = isolated(serializeValue(value, "result"));
     await this.#cache.write(entry, result);

@@ -23,7 +23,7 @@ export const COLLECTIONS: ReadonlyMap<unknown, string> = new Map([
  * @throws {FunctionLoadError} If the task is from another minor release, or the module can't be loaded.
  */
 export async function importCollectionFunction(body: Readonly<Record<string, unknown>>): Promise<Imported> {
-  const { kind, version, export: name } = body;
+  const { kind, version, export: name, settings } = body;
   const [what, url] = [COLLECTIONS.get(kind), packageModule(`${kind}/tasks/tasks.ts`)];
   // A journal can hold the tasks of another minor release, which may hash keys or encode pieces differently.
   if (!isSameMinorRelease(version)) {
@@ -44,8 +44,13 @@ export async function importCollectionFunction(body: Readonly<Record<string, unk
     );
   }
   const fn = exports[String(name)];
-  if (typeof fn === "function") return { fn: fn as Imported["fn"] };
-  throw new FunctionLoadError(`Cannot run ${what} on this worker: ${url} does not export "${String(name)}"`);
+  if (typeof fn !== "function") {
+    throw new FunctionLoadError(
+      `Cannot run ${what} on this worker: ${url} does not export "${String(name)}"`,
+    );
+  }
+  const parsed: unknown = typeof settings === "string" ? JSON.parse(settings) : undefined;
+  return { fn: ((shared: unknown, input: unknown) => fn(shared, input, parsed)) as Imported["fn"] };
 }
 
 /**
