@@ -140,11 +140,13 @@ export type { LogLevel } from "./runtime/config/logging.ts";
 export { loadConfig, type LoadOptions } from "./runtime/config/load.ts";
 export type { Cluster } from "./deploy/cluster.ts";
 export { LocalCluster } from "./deploy/local_cluster.ts";
+export { SlurmCluster } from "./deploy/slurm_cluster.ts";
 export { SpecCluster, type SpecClusterOptions } from "./deploy/spec_cluster.ts";
 export { SSHCluster, type SSHClusterOptions } from "./deploy/ssh_cluster.ts";
 export type { Adaptive, AdaptOptions } from "./launcher/adaptive.ts";
 export type { LocalClusterOptions } from "./launcher/options.ts";
 export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./launcher/remote_messages.ts";
+export type { SlurmClusterOptions } from "./launcher/slurm/options.ts";
 export type {
   ClusterRole,
   ClusterWorker,

@@ -26,7 +26,7 @@ export const SIZE: Validator = whole(0, 100_000);
 
 /**
  * A scheduler and workers that a program has started, wherever they run: a {@linkcode LocalCluster}, a
- * {@linkcode SSHCluster} or a {@linkcode SpecCluster}.
+ * {@linkcode SSHCluster}, a {@linkcode SlurmCluster} or a {@linkcode SpecCluster}.
  *
  * ```ts
  * import { type Cluster, LocalCluster } from "jsr:@dask/distributed";

@@ -7,15 +7,15 @@ import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config
 import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { listOf, RECORD, text, type Validator } from "../internal/options/validators.ts";
+import { listOf, RECORD } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../runtime/options/options.ts";
-import { needsPackageFiles, PACKAGE } from "../runtime/modules/package_files.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
 import { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
 import { SILENCE } from "../launcher/options.ts";
+import { packageUrlOf, REMOTE_OPTIONS, WORD } from "../launcher/remote_options.ts";
 import { RemoteProcess } from "../launcher/remote_process.ts";
 import {
   REMOTE_SCHEDULER_OPTIONS,
@@ -74,12 +74,6 @@ export interface SSHClusterOptions extends WaitOptions {
   config?: ConfigOption;
 }
 
-const URL_TEXT: Validator = {
-  wanted: "a URL",
-  accepts: (value) => typeof value === "string" && URL.canParse(value),
-};
-const WORD = text(1, 1000);
-
 /** Validators for {@linkcode SSHClusterOptions}. */
 const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
   ...WAIT_OPTIONS,
@@ -89,9 +83,7 @@ const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
   schedulerOptions: RECORD,
   workerOptions: RECORD,
   security: RECORD,
-  remoteDeno: WORD,
-  remoteFlags: listOf("flags", WORD, 0, 100),
-  remotePackage: URL_TEXT,
+  ...REMOTE_OPTIONS,
   silenceLogs: SILENCE,
   config: CONFIG,
 };
@@ -129,11 +121,11 @@ export class SSHCluster extends Cluster {
     checkOptions("connectOptions of SSHCluster.start", connectOptions, SSH_CONNECT_OPTIONS);
     checkOptions("schedulerOptions of SSHCluster.start", schedulerOptions, REMOTE_SCHEDULER_OPTIONS);
     checkOptions("workerOptions of SSHCluster.start", workerOptions, REMOTE_WORKER_OPTIONS);
-    if (options.remotePackage === undefined) needsPackageFiles("An SSHCluster without remotePackage");
+    const packageUrl = packageUrlOf("An SSHCluster", options.remotePackage);
     const given = configOf(options.config);
     const config = options.security === undefined ? given.without("distributed.comm.tls") : given;
     const security = options.security ?? await Security.temporary();
-    const machines = new Machines(options, security, config);
+    const machines = new Machines(options, packageUrl, security, config);
     const [first = "", ...others] = hosts;
     const roles = await ClusterLifecycle.start({
       name: "SSHCluster",
@@ -193,23 +185,20 @@ async function checkReachable(
 /** Starts the scheduler and workers on other machines, through `ssh`. */
 class Machines {
   readonly #options: SSHClusterOptions;
+  readonly #packageUrl: string;
   readonly #security: Security;
   readonly #config: Config;
 
-  constructor(options: SSHClusterOptions, security: Security, config: Config) {
+  constructor(options: SSHClusterOptions, packageUrl: string, security: Security, config: Config) {
     this.#options = options;
+    this.#packageUrl = packageUrl;
     this.#security = security;
     this.#config = config;
   }
 
   /** Starts a scheduler or worker on `host`. `what` names it in errors. */
   async start(host: string, what: string, role: RemoteRoleSpec, signal: AbortSignal): Promise<ClusterRole> {
-    const {
-      connectOptions = {},
-      remoteDeno = "deno",
-      remotePackage = PACKAGE.href,
-      silenceLogs = "warning",
-    } = this.#options;
+    const { connectOptions = {}, remoteDeno = "deno", silenceLogs = "warning" } = this.#options;
     const needed = ["--allow-net", "--allow-read", "--allow-sys"];
     const { remoteFlags = role.role === "worker" ? [...needed, "--allow-run"] : needed } = this.#options;
     return await RemoteProcess.start({
@@ -219,7 +208,7 @@ class Machines {
       config: this.#config,
       silenceLogs,
       signal,
-      folder: remotePackage.endsWith("/") ? remotePackage : `${remotePackage}/`,
+      folder: this.#packageUrl,
       flags: remoteFlags,
       through: (args) => sshCommand(host, [remoteDeno, ...args], connectOptions),
     });

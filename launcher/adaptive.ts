@@ -109,6 +109,8 @@ export interface AdaptiveCluster {
   readonly control: Pick<SchedulerRequests, "adaptiveTarget" | "load" | "workers" | "workersToClose">;
   /** Returns the workers that are not being retired. */
   readonly staying: () => readonly ManagedWorker[];
+  /** Returns the number of workers that have registered and are being retired. */
+  readonly leaving: () => number;
   /** Starts `count` workers, without waiting for them. */
   readonly start: (count: number) => readonly ManagedWorker[];
   /** Closes workers once their results have been moved. */
@@ -184,8 +186,9 @@ export class AdaptiveLoop implements Adaptive {
     // worker. Ignore that request: if the running workers of this cluster can't materialize the graph, a new
     // one can't either.
     const target = graphs > 0 && running > 0 && asked === workers + 1 ? workers : asked;
-    // Workers started outside this cluster take part of the load, so subtract them from the target.
-    const others = Math.max(workers - running, 0);
+    // Workers started outside this cluster take part of the load, so subtract them from the target. Leaving
+    // workers take none, and need the staying ones for their results.
+    const others = Math.max(workers - running - this.#cluster.leaving(), 0);
     const wanted = this.#state.within(target - others);
     const spare = running > wanted
       ? await control.workersToClose(Math.min(target, wanted + others), signal)

@@ -39,6 +39,7 @@ async function sizes(polls: number, answer: (running: number) => Answers): Promi
       workersToClose: () => Promise.resolve([]),
     },
     staying: () => managed,
+    leaving: () => 0,
     start: (count) =>
       Array.from({ length: count }, () => {
         const worker = workerOf(String(managed.length), () => Promise.resolve(ROLE));
@@ -79,10 +80,36 @@ Deno.test("AdaptiveLoop notices a worker that registers while another one is los
         workersToClose: () => Promise.resolve([]),
       },
       staying: () => [lost, busy],
+      leaving: () => 0,
       start: () => [],
       close: () => Promise.resolve(),
     });
     await loop.run();
     assertEquals(busy.isLeaving, false);
+  }
+});
+
+Deno.test("AdaptiveLoop keeps the successor of a worker that is handing over its results", async () => {
+  const settings = { minimum: 0, maximum: 1, waitCount: 1, intervalMs: 10, targetDuration: 5 };
+  const successor = workerOf("successor", () => Promise.resolve(ROLE));
+  await successor.started;
+  // The scheduler's other worker is one from outside the cluster, or the leaving one.
+  for (const [leaving, expected] of [[0, [successor]], [1, []]] as const) {
+    const closed: ManagedWorker[] = [];
+    const loop: AdaptiveLoop = new AdaptiveLoop(settings, {
+      clock: { ...systemClock, sleep: () => Promise.resolve(loop.stop()) },
+      control: {
+        adaptiveTarget: () => Promise.resolve(1),
+        load: () => Promise.resolve({ workers: 2, graphs: 0 }),
+        workers: () => Promise.resolve(new Map()),
+        workersToClose: () => Promise.resolve(["successor"]),
+      },
+      staying: () => [successor],
+      leaving: () => leaving,
+      start: () => [],
+      close: (managed) => Promise.resolve(void closed.push(...managed)),
+    });
+    await loop.run();
+    assertEquals(closed, [...expected]);
   }
 });

@@ -20,6 +20,7 @@ import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
 import { checkedRole, ManagedWorker } from "./managed_worker.ts";
 import { SchedulerRequests } from "./scheduler_requests.ts";
 import type { ClusterPlan, ClusterRole, StartWorker } from "./spec.ts";
+import { Succession } from "./succession.ts";
 
 const logger = getLogger("distributed.deploy");
 
@@ -39,6 +40,8 @@ export class ClusterLifecycle {
   readonly #managed = new Map<string, ManagedWorker>();
   /** Retirements in progress: workers being drained and closed. */
   readonly #departures = new Set<Promise<void>>();
+  /** Undefined unless the workers have a time limit. */
+  readonly #succession: Succession | undefined;
   #nextName = 0;
   /** The latest scaling operation; the next one waits for it. */
   #scaling: Promise<void> = Promise.resolve();
@@ -59,6 +62,13 @@ export class ClusterLifecycle {
     this.#platform = platform;
     this.#scheduler = scheduler;
     this.#control = new SchedulerRequests({ address: this.schedulerAddress, security, config, platform });
+    this.#succession = plan.onJobRegistered && new Succession({
+      clock: platform.clock,
+      control: this.#control,
+      endOf: plan.onJobRegistered,
+      start: () => this.#begin(...this.#newWorker(), this.#closed.signal),
+      closed: this.#closed.signal,
+    });
     // Close the cluster when the scheduler stops, as when a client shuts it down.
     scheduler.finished
       .catch((error) => logger.error(`The scheduler failed: ${messageOf(error)}`))
@@ -75,7 +85,7 @@ export class ClusterLifecycle {
     );
     const signal = deadline.signal ?? new AbortController().signal;
     await using starting = new AsyncDisposableStack();
-    starting.defer(() => plan.owned?.[Symbol.dispose]());
+    starting.use(plan.owned);
     signal.throwIfAborted();
     const lostMs = lostWorkerTimeout(plan.config);
     const scheduler = checkedRole("scheduler", await plan.scheduler({ signal }));
@@ -154,7 +164,8 @@ export class ClusterLifecycle {
     const adaptive = new AdaptiveLoop(settings, {
       clock: this.#platform.clock,
       control: this.#control,
-      staying: () => [...this.#managed.values()].filter(({ isLeaving }) => !isLeaving),
+      staying: () => this.#counted(),
+      leaving: () => [...this.#managed.values()].filter((one) => one.isLeaving && !one.isStarting).length,
       start: (count) =>
         this.#newWorkers(count).map(([name, start]) => this.#begin(name, start, this.#closed.signal)),
       close: (managed) => this.#depart(() => this.#closeSpared(managed)),
@@ -172,7 +183,7 @@ export class ClusterLifecycle {
   /** Whether more workers than those with these names may come: by adaptive scaling, a start or a restart. */
   canGrow(workers: readonly string[]): boolean {
     const listed = new Set(workers);
-    const staying = [...this.#managed.values()].filter(({ isLeaving }) => !isLeaving);
+    const staying = this.#counted();
     return staying.length < (this.#adaptive?.maximum ?? 0) || staying.some(({ name }) => !listed.has(name));
   }
 
@@ -273,7 +284,12 @@ export class ClusterLifecycle {
         if (listed !== undefined) worker.noteListed(listed.address);
       }
     }
-    return [...this.#managed.values()].filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
+    return this.#counted().filter(({ isGone }) => !isGone);
+  }
+
+  /** Returns the workers that make up the cluster's size, newest last. */
+  #counted(): ManagedWorker[] {
+    return [...this.#managed.values()].filter(({ isLeaving, isStandby }) => !isLeaving && !isStandby);
   }
 
   /** Returns the workers that run no detached job, which would be lost. Warns if none is left to close. */
@@ -329,13 +345,15 @@ export class ClusterLifecycle {
   }
 
   #newWorkers(count: number): (readonly [name: string, start: StartWorker])[] {
+    return Array.from({ length: count }, () => this.#newWorker());
+  }
+
+  #newWorker(): readonly [name: string, start: StartWorker] {
     const { worker } = this.#plan;
     if (worker === undefined) throw this.#cannotGrow();
-    return Array.from({ length: count }, () => {
-      while (Object.hasOwn(this.#plan.workers, this.#nextName)) this.#nextName++;
-      // `local.ts` pre-starts processes under these names.
-      return [String(this.#nextName++), worker] as const;
-    });
+    while (Object.hasOwn(this.#plan.workers, this.#nextName)) this.#nextName++;
+    // `local.ts` pre-starts processes under these names.
+    return [String(this.#nextName++), worker];
   }
 
   #begin(name: string, start: StartWorker, signal: AbortSignal): ManagedWorker {
@@ -345,14 +363,18 @@ export class ClusterLifecycle {
       registered: this.#plan.isNameAsked === true ? this.#registered : undefined,
       scheduler: this.schedulerAddress,
       signal,
-      onEnd: () => this.#managed.delete(name),
+      onEnd: (ended) => {
+        this.#managed.delete(name);
+        this.#succession?.onEnd(ended);
+      },
     });
     this.#managed.set(name, worker);
+    this.#succession?.add(worker);
     return worker;
   }
 
   readonly #registered = async (name: string, signal: AbortSignal): Promise<Address> => {
-    const timeoutMs = lostWorkerTimeout(this.config);
+    const timeoutMs = this.#succession === undefined ? lostWorkerTimeout(this.config) : Infinity;
     const address = await this.#control.addressOf(name, timeoutMs, signal);
     if (address !== undefined) return address;
     throw new TimeoutError(
@@ -395,6 +417,7 @@ export class ClusterLifecycle {
 
   async #empty(leaving: readonly ManagedWorker[]): Promise<void> {
     try {
+      await this.#dismiss(leaving);
       // Include starting workers, which may have registered. The scheduler ignores unknown names.
       await this.#control.retire(leaving.map(({ name }) => name), true);
     } finally {
@@ -406,11 +429,18 @@ export class ClusterLifecycle {
   async #closeSpared(managed: readonly ManagedWorker[]): Promise<void> {
     const safe = await this.#control.retire(managed.map(({ name }) => name));
     const emptied = managed.filter(({ name }) => safe.has(name));
+    await this.#dismiss(emptied);
     // Aborting a start can be slow, and the next poll must not wait for it.
     await Promise.all(emptied.map((worker) => worker.isStarting ? void worker.close() : worker.close()));
   }
 
+  /** Makes sure that no successor takes the place of these workers. */
+  async #dismiss(unneeded: readonly ManagedWorker[]): Promise<void> {
+    await Promise.all(unneeded.map((worker) => this.#succession?.dismiss(worker)));
+  }
+
   async #close(): Promise<void> {
+    await using _owned = this.#plan.owned;
     this.#closed.abort(this.#closedError("continue"));
     this.#adaptive?.stop();
     await this.#scaling.catch(() => {}); // the caller of that operation gets its error
@@ -422,7 +452,6 @@ export class ClusterLifecycle {
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();
     await Promise.allSettled(this.#departures); // whoever started a retirement gets its error
-    this.#plan.owned?.[Symbol.dispose]();
     for (const end of ends) if (end.status === "rejected") throw end.reason;
   }
 }

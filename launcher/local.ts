@@ -4,7 +4,6 @@
  */
 
 import type { Config } from "../runtime/config/config.ts";
-import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import { launchOf, mayStartAhead, WaitingProcess } from "../worker/nanny/launch.ts";
 import { startNanny } from "../worker/nanny/nanny.ts";
@@ -15,7 +14,7 @@ import { processLimitsOf } from "../worker/driver/executor_selection.ts";
 import { Worker } from "../worker/worker.ts";
 import { ClusterLifecycle } from "./cluster_lifecycle.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
-import { isLogged, quietConfig } from "./silence_logs.ts";
+import { quietConfig, quietness } from "./silence_logs.ts";
 import type { StartWorker } from "./spec.ts";
 
 /** Host that all roles listen on: only this machine can reach it. */
@@ -152,9 +151,4 @@ function workerOptions(
     localCluster: processes ? "processes" : "threads",
     ...protocol !== "inproc" && { host: LOOPBACK },
   };
-}
-
-/** Silences the logs, unless levels are configured. */
-function quietness(level: LogLevel | false, config: Config): Disposable | undefined {
-  return level === false || isLogged(config) ? undefined : silenceLogs(level);
 }

@@ -37,6 +37,8 @@ export class ManagedWorker {
   isLeaving = false;
   /** Whether, at the last poll, the scheduler did not list the worker or listed it as closing. */
   isGone = false;
+  /** Whether the worker is to succeed one that has not left yet. It then does not count as a worker. */
+  isStandby = false;
   readonly #giveUp = new AbortController();
   #role: ClusterWorker | undefined;
   /** The address that the scheduler last listed under the worker's name. */

@@ -3,16 +3,12 @@
  * process does. With `--allow-run`, the worker runs in its own process under a nanny.
  */
 
-import { announceConfig } from "../runtime/config/load.ts";
 import { silenceLogs } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { mayHaveNanny } from "../worker/nanny/permission_check.ts";
-import { startNanny } from "../worker/nanny/nanny.ts";
 import { Parent } from "../runtime/processes/parent.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
-import { Worker } from "../worker/worker.ts";
 import { configOf, type RemoteAnswer, type RemoteTask } from "./remote_messages.ts";
-import { quietConfig } from "./silence_logs.ts";
+import { startRemoteWorker } from "./remote_worker.ts";
 import type { ClusterRole } from "./spec.ts";
 
 async function startRole(
@@ -20,22 +16,9 @@ async function startRole(
   signal: AbortSignal,
   onWorker: (address: string) => void,
 ): Promise<ClusterRole> {
-  const { role, security, silenceLogs } = task;
-  const config = configOf(task);
-  if (role.role === "scheduler") return await Scheduler.start({ ...role.options, security, config });
-  const options = { ...role.options, security, signal };
-  if (!await mayHaveNanny()) return await Worker.start(role.scheduler, { ...options, config });
-  announceConfig(config, "worker");
-  const nanny = await startNanny(role.scheduler, {
-    ...options,
-    config: quietConfig(config, silenceLogs),
-  });
-  nanny.onWorker = onWorker;
-  return {
-    address: nanny.workerAddress ?? "",
-    finished: nanny.finished,
-    close: () => nanny.close(),
-  };
+  const { role, security } = task;
+  if (role.role === "worker") return await startRemoteWorker(task, role, { signal, onWorker });
+  return await Scheduler.start({ ...role.options, security, config: configOf(task) });
 }
 
 async function main(): Promise<number> {

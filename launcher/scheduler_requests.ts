@@ -64,6 +64,13 @@ export class SchedulerRequests implements AsyncDisposable {
     return new Set(Object.values(workers).filter((one) => one[what]).map(({ name }) => String(name)));
   }
 
+  /** Returns the number of tasks that a worker was running at its last heartbeat. */
+  async runningTasks(name: string, signal?: AbortSignal): Promise<number> {
+    const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
+    const counts = Object.values(workers).find((one) => String(one.name) === name)?.metrics.task_counts;
+    return (counts?.["executing"] ?? 0) + (counts?.["long-running"] ?? 0);
+  }
+
   /** Waits up to `timeoutMs` for a worker to register under `name`. Returns its address if it did. */
   async addressOf(name: string, timeoutMs: number, signal: AbortSignal): Promise<Address | undefined> {
     const { clock } = this.#options.platform;

@@ -71,12 +71,17 @@ export interface ClusterPlan {
   /** Configuration of the cluster itself and of its clients. */
   readonly config: Config;
   /** A resource to dispose of when the cluster has closed. */
-  readonly owned?: Disposable | undefined;
+  readonly owned?: Disposable | AsyncDisposable | undefined;
   /**
    * Whether to confirm with the scheduler that each worker has registered under its name. A user's start
    * function may return too early, or use another name. Default: false.
    */
   readonly isNameAsked?: boolean;
+  /**
+   * Given if the workers are batch jobs, which may take any time to register, and are replaced before their
+   * time limit. Called when one has registered; returns the time, on the cluster's clock, when it is killed.
+   */
+  readonly onJobRegistered?: (name: string) => Promise<number>;
   /** Whether this program serves the dashboard to browsers that have no certificate. Default: false. */
   readonly servesDashboard?: boolean;
   /** Clock, ids and network. Default: the real ones. */

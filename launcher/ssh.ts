@@ -42,19 +42,24 @@ export function sshCommand(
   command: readonly string[],
   options: SSHConnectOptions,
 ): [string, ...string[]] {
-  const [program = "", ...args] = command;
+  return ["ssh", "-T", ...settingsOf(options), "--", host, shellCommand(command)];
+}
+
+/** Quotes a command for a shell. A program that starts with `~/` is in that shell's home folder. */
+export function shellCommand([program = "", ...args]: readonly string[]): string {
   const path = program.startsWith("~/") ? `~/${shellWord(program.slice(2))}` : shellWord(program);
-  return ["ssh", "-T", ...settingsOf(options), "--", host, [path, ...args.map(shellWord)].join(" ")];
+  return [path, ...args.map(shellWord)].join(" ");
 }
 
 /**
  * Checks, without prompting, that this process may run `command`.
  *
+ * @param flag The flag that the error recommends.
  * @throws {DistributedError} With code `"PERMISSION"`, if it may not.
  */
-export function checkMayRun(command: string): void {
+export function checkMayRun(command: string, flag: string = `--allow-run=${command}`): void {
   if (Deno.permissions.querySync({ name: "run", command }).state === "granted") return;
-  throw new DistributedError("PERMISSION", `Cannot start "${command}": add --allow-run=${command}`);
+  throw new DistributedError("PERMISSION", `Cannot start "${command}": add ${flag}`);
 }
 
 /** Where `ssh` connects to for a host. */

@@ -85,9 +85,7 @@ export class Child implements AsyncDisposable {
    */
   static start(options: ChildOptions): Child {
     const { module, flags, args = [], env = {}, through } = options;
-    // Deno would add the packages of all tasks to whatever lock file it finds above `module`.
-    const lock = flags.some((flag) => /^--(?:no-)?lock\b/.test(flag)) ? [] : ["--no-lock"];
-    const own = ["run", "--no-prompt", ...lock, ...flags, module, ...args];
+    const own = [...denoRunArguments(module, flags), ...args];
     const [program, ...rest] = through?.(own) ?? [Deno.execPath(), ...own];
     try {
       return new Child(options, spawn(program, rest, env));
@@ -167,6 +165,13 @@ export class Child implements AsyncDisposable {
     }
     this.#options.onMessage(message);
   }
+}
+
+/** Returns the arguments with which Deno runs a module of this package. */
+export function denoRunArguments(module: string, flags: readonly string[]): string[] {
+  // Deno would add the packages of all tasks to whatever lock file it finds above `module`.
+  const lock = flags.some((flag) => /^--(?:no-)?lock\b/.test(flag)) ? [] : ["--no-lock"];
+  return ["run", "--no-prompt", ...lock, ...flags, module];
 }
 
 /** Prints a child's output line on the same stream of this process. */

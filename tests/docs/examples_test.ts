@@ -28,6 +28,7 @@ interface Documentation {
 
 /** What has no example although it is a class or a function, and why. */
 const WITHOUT: Readonly<Record<string, string>> = {
+  SlurmCluster: "it needs Slurm; tests/slurm/ has a real one",
   SSHCluster: "it needs other machines; deploy/ssh_cluster_test.ts has a real SSH server on this one",
 };
 

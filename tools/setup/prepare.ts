@@ -2,7 +2,7 @@
  * Installs what the tests of `.ci/run` need besides Deno, so that no test is skipped: Python with Dask, and
  * programs from the system's package manager. These programs cannot be pinned, because the distribution's
  * archive keeps only its current versions. `promtool` goes into `dask-distributed/bin` in the user's cache,
- * and a pinned `rclone` beside it.
+ * and Slurm and a pinned `rclone` beside it.
  */
 
 import { dirname } from "node:path";
@@ -11,6 +11,7 @@ import { SSHD } from "../../tests/support/servers/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
 import { extractProgram, installPackage } from "./debian.ts";
 import { pythonWithDask } from "./python.ts";
+import { unpackedSlurm } from "./slurm.ts";
 import { cacheFolder } from "./cache_folder.ts";
 import { printLine, run } from "../common/run.ts";
 import { closingLine, none } from "../common/summary.ts";
@@ -20,14 +21,15 @@ function works(...command: [string, ...string[]]): Promise<boolean> {
 }
 
 /**
- * Installs sshd, ip, nft, Chromium and promtool. Does not throw: a test that lacks its program is skipped,
- * and `.ci/run` then fails and names the test.
+ * Installs sshd, ip, nft, Chromium, Slurm and promtool. Does not throw: a test that lacks its program is
+ * skipped, and `.ci/run` then fails and names the test.
  */
 async function systemPrograms(): Promise<void> {
   if (SSHD === undefined) await installPackage("openssh-server");
   if (!await works("ip", "-V")) await installPackage("iproute2");
   if (!await works("nft", "--version")) await installPackage("nftables");
   await findChromium();
+  await unpackedSlurm();
   const bin = `${cacheFolder()}/dask-distributed/bin`;
   if (await works("promtool", "--version") || await works(`${bin}/promtool`, "--version")) return;
   // Older releases ship promtool only in the server's package, whose installation would start a service.

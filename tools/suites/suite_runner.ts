@@ -10,15 +10,18 @@ import { type PROGRAM_FOLDERS, programModules } from "./test_suites.ts";
  *
  * @param args Additional arguments of `deno test`.
  * @param env Additional environment variables.
+ * @param wrapper A command that runs the command in its further arguments.
  */
 export async function runSuiteModules(
   suite: keyof typeof PROGRAM_FOLDERS,
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  wrapper: readonly [] | readonly [string, ...string[]] = [],
 ): Promise<Counts> {
   const modules = programModules(await checkoutFiles(), suite);
   if (modules.length === 0) throw new Error(`The suite ${suite} has no test modules`);
-  const { code, output } = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...modules], {
+  const command = [Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...modules] as const;
+  const { code, output } = await run([...wrapper, ...command], {
     cwd: root,
     env: { ...env, NO_COLOR: "1" },
     // Minutes, for a test that hangs. A busy machine takes several times as long as an idle one.

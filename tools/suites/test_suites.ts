@@ -38,6 +38,7 @@ export const PROGRAM_SUITES = {
   ruff: program("tools/suites/lint_python.ts", "Lint of all Python files"),
   runtimes: program("tools/suites/runtimes.ts", "Clients on Node and Bun"),
   seeds: program("tools/suites/seeds.ts", "Simulated clusters, with the seeds that `integration` leaves out"),
+  slurm: program("tools/suites/slurm.ts", "SlurmCluster on a real Slurm, in namespaces; needs root"),
 } as const;
 
 /**
@@ -49,6 +50,7 @@ export const PROGRAM_FOLDERS = {
   interop: "tests/interop",
   jobs: "tests/jobs",
   runtimes: "tests/runtimes",
+  slurm: "tests/slurm",
 } as const;
 
 /** Returns the suite of the `*_test.ts` module at `path`. */

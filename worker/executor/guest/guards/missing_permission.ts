@@ -55,7 +55,7 @@ export function explainPermissionError(
     if (given === undefined || hole !== undefined) {
       const flag = given === undefined ? wanted : name; // processes inherit only unrestricted permissions
       return `${access}, which this worker lacks: add --allow-${flag} to its flags, to --deno-flags ` +
-        'if it has a nanny, or to "remoteFlags" of its SSHCluster';
+        'if it has a nanny, or to "remoteFlags" of its SSHCluster or SlurmCluster';
     }
     if (given.byClient) {
       return `${access}, which the task's client did not ask for: add ${wanted} to its permissions`;

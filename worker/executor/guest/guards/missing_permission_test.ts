@@ -15,7 +15,8 @@ Deno.test("explainPermissionError says which flag of the worker gives a task its
     assertEquals(stack.split("\n")[0], `NotCapable: ${message}`);
     return message.replace(/^.*?: /, "");
   };
-  const nanny = 'to its flags, to --deno-flags if it has a nanny, or to "remoteFlags" of its SSHCluster';
+  const nanny =
+    'to its flags, to --deno-flags if it has a nanny, or to "remoteFlags" of its SSHCluster or SlurmCluster';
   assertEquals(adviceFor('read access to "/data/x"', "read"), `add --allow-read=/data/x ${nanny}`);
   assertEquals(adviceFor('write access to "/my data"', "write"), `add --allow-write="/my data" ${nanny}`);
   assertEquals(adviceFor("env access", "env"), `add --allow-env ${nanny}`);

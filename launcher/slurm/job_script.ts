@@ -1,0 +1,44 @@
+/** Writes the batch script of a worker. Only the prologue is shell code; all other text is quoted. */
+
+import { denoRunArguments } from "../../runtime/processes/child.ts";
+import { packageModule } from "../../runtime/modules/package_files.ts";
+import { shellCommand } from "../ssh.ts";
+import type {} from "./job_entry.ts"; // for `deno cache`: see `runtime/modules/package_files.ts`
+import { logPath } from "./job_log.ts";
+import type { JobRequest } from "./options.ts";
+
+/** Returns the script. `taskLine` is the comment with the worker's instructions. */
+export function jobScript(request: JobRequest, taskLine: string): string {
+  const { cores, memoryMib, queue, account, deno, flags } = request;
+  const directives = [
+    "--job-name=dask-worker",
+    "--nodes=1",
+    "--ntasks=1",
+    `--cpus-per-task=${cores}`,
+    `--time=${request.minutes}`,
+    ...memoryMib === undefined ? [] : [`--mem=${memoryMib}M`],
+    ...queue === undefined ? [] : [`--partition=${queue}`],
+    ...account === undefined ? [] : [`--account=${account}`],
+    `--output=${logPath(request.logDirectory.replaceAll("%", "%%"), "%j")}`,
+    "--no-requeue", // the cluster replaces a job itself, under a new name
+    ...request.directives,
+  ];
+  const module = packageModule("launcher/slurm/job_entry.ts", request.packageUrl);
+  const memory = memoryMib ?? `"\${SLURM_MEM_PER_NODE:-0}" "$((\${SLURM_MEM_PER_CPU:-0} * ${cores}))"`;
+  return [
+    "#!/bin/bash",
+    ...directives.map((directive) => `#SBATCH ${quoted(directive)}`),
+    taskLine, // before the prologue, so that neither `set -v` nor an open here-document prints it
+    ...request.prologue,
+    "", // ends a line of the prologue that is continued by mistake
+    `exec ${shellCommand([deno, ...denoRunArguments(module, flags)])} ${memory} < "$0"`,
+    "",
+  ].join("\n");
+}
+
+/** Quotes the value of `--name=value` for `sbatch`, which has rules of its own, and expands nothing. */
+function quoted(directive: string): string {
+  const [, name, value] = /^([^=]+)=(.*)$/s.exec(directive) ?? [];
+  if (value === undefined || /^[\w@%+=:,./-]+$/.test(value)) return directive;
+  return `${name}="${value.replaceAll(/["\\]/g, "\\$&")}"`;
+}

@@ -1,0 +1,228 @@
+/** `SlurmCluster` on the Slurm of `tests/support/slurm/with_slurm.sh`: two nodes with two CPUs each. */
+
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { Client, DistributedError, Security, SlurmCluster, type SlurmClusterOptions } from "../../mod.ts";
+import { taskIn } from "../../launcher/slurm/job_task.ts";
+import { Folder } from "../support/files/files.ts";
+import { LogWatch } from "../support/logs.ts";
+import { pollUntil } from "../support/poll.ts";
+import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
+
+assertEquals(
+  Deno.env.get("SLURM_CONF"),
+  "/run/slurm/slurm.conf",
+  'Run these tests with "deno task test slurm"',
+);
+
+async function sh(...command: [string, ...string[]]): Promise<string> {
+  const { code, stdout, stderr } = await runToEnd({ command });
+  assertEquals(code, 0, stderr);
+  return stdout.trim();
+}
+
+/** Waits until `count` jobs are in these states, and returns their ids. */
+async function untilJobs(count: number, states = "pending,running"): Promise<string[]> {
+  for (;;) {
+    const ids = (await sh("squeue", "--noheader", "--sort=i", "--format=%i", `--states=${states}`)).match(
+      /\d+/g,
+    );
+    if ((ids?.length ?? 0) === count) return ids ?? [];
+    await new Promise((resolve) => setTimeout(resolve, 200));
+  }
+}
+
+/** Starts a cluster with a log folder of its own. Disposing of it checks that no job is left. */
+async function startCluster(options: Partial<SlurmClusterOptions> = {}) {
+  await using stack = new AsyncDisposableStack();
+  const [folder, log] = [stack.use(new Folder()), stack.use(new LogWatch())];
+  stack.defer(async () => {
+    assertEquals(await sh("squeue", "--noheader", "--states=pending,running"), "");
+    await untilJobs(0, "completing");
+  });
+  const request = { cores: 1, walltime: "30m", logDirectory: folder.path, ...options };
+  const cluster = stack.use(await SlurmCluster.start(request));
+  const client = await cluster.connectClient();
+  const owned = stack.move();
+  return { cluster, client, folder, log, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+async function workersOf(client: Client) {
+  return Object.entries((await client.schedulerInfo()).workers);
+}
+
+Deno.test("SlurmCluster scales up and down, with the threads, memory and interface of the request", async () => {
+  await using test = await startCluster({ cores: 2, memory: "1GiB", walltime: "00:30:00", interface: "ib0" });
+  const { cluster, client } = test;
+  await cluster.scale(2);
+  assertMatch(cluster.schedulerAddress, /^tls:\/\/10\.94\.0\.1:/);
+  assertEquals(await sh("squeue", "--noheader", "--format=%C %m %l"), "2 1G 30:00\n2 1G 30:00");
+  assertEquals(
+    (await workersOf(client)).map(([at, one]) => [new URL(at).hostname, one.nthreads, one.memoryLimit])
+      .sort(),
+    [["10.94.0.11", 2, 896 * 2 ** 20], ["10.94.0.12", 2, 896 * 2 ** 20]],
+  );
+  const values = [await client.scatter(1, { workers: ["0"] }), await client.scatter(2, { workers: ["1"] })];
+  await cluster.scale(1);
+  await untilJobs(1, "pending,running,completing");
+  assertEquals(await client.submit((all: number[]) => all.join(), values).result(), "1,2");
+});
+
+Deno.test("SlurmCluster lets a few jobs wait for longer than a lost worker may take, and says why", async () => {
+  const config = { "distributed.deploy.lost-worker-timeout": "500ms" };
+  await using test = await startCluster({ directives: ["--hold"], maxPending: 2, config });
+  const { cluster, log } = test;
+  const scaled = cluster.scale(3);
+  await log.line(/Slurm job \d+ waits in the queue, for the reason "JobHeld\w+"/);
+  await sh("scontrol", "release", (await untilJobs(2, "pending")).join());
+  await untilJobs(2, "running");
+  await sh("scontrol", "release", (await untilJobs(1, "pending")).join());
+  await scaled;
+  assertEquals([...cluster.workers.keys()], ["0", "1", "2"]);
+  const limits = (await workersOf(test.client)).map(([, one]) => Number(one.memoryLimit) / 2 ** 20);
+  assertEquals(limits, [372, 372, 372]); // from the partition's 500 MiB per CPU
+
+  const waiting = assertRejects(() => cluster.scale(4), DistributedError, "closed");
+  await untilJobs(1, "pending");
+  await cluster.close();
+  await waiting;
+});
+
+Deno.test("SlurmCluster keeps the results of a job that scancel ends, and adapt replaces it", async () => {
+  await using test = await startCluster();
+  const { cluster, client, log } = test;
+  await cluster.scale(2);
+  const value = await client.scatter("kept", { workers: ["0"] });
+  cluster.adapt({ minimum: 2, maximum: 2 });
+  const [first = ""] = await untilJobs(2);
+  await sh("scancel", first);
+  await log.line(new RegExp(`Worker "0" failed: Slurm job ${first} ended with the state CANCELLED`));
+  await untilJobs(2);
+  assertEquals(await client.submit((text: string) => text, value).result(), "kept");
+});
+
+Deno.test("SlurmCluster.start fails for a wrong partition, with Slurm's reason", async () => {
+  const error = await assertRejects(() => startCluster({ queue: "bacth" }), DistributedError);
+  assertEquals(error.code, "SLURM");
+  assertStringIncludes(error.message, "invalid partition specified: bacth");
+});
+
+Deno.test("SlurmCluster.scale reports a failed job's id, state and log, and stops submitting", async () => {
+  await using test = await startCluster({ remoteFlags: ["--alow-net"], maxPending: 3 });
+  const error = await assertRejects(() => test.cluster.scale(50), DistributedError);
+  assertMatch(
+    error.message,
+    /^Slurm job (\d+) ended with the state FAILED.*dask-worker-\1\.log ends with:.*--alow-net/s,
+  );
+  await test.log.line(/Submitting to Slurm is paused for 30 s/);
+  assert([...Deno.readDirSync(test.folder.path)].length <= 5);
+});
+
+Deno.test("SlurmCluster.scale names the cause if the nodes don't have the log folder", async () => {
+  Deno.mkdirSync("/run/local/logs");
+  await using test = await startCluster({ logDirectory: "/run/local/logs" });
+  await assertRejects(() => test.cluster.scale(1), DistributedError, "a folder that the nodes share");
+});
+
+Deno.test("SlurmCluster passes text to Slurm unchanged, and the key only in the stored script", async () => {
+  using outer = new Folder();
+  const text = `it's "a" $(touch ${outer.path}/ran) #1 100%j`;
+  const logDirectory = `${outer.path}/my "logs" $HOME %j`;
+  Deno.mkdirSync(logDirectory);
+  await using test = await startCluster({
+    logDirectory,
+    directives: [`--comment=${text} \\`],
+    prologue: ["set -euxv", "export GREETING=hello", "cd /"],
+    remoteFlags: ["-NRE", "--allow-run", `--allow-write=/${text}`],
+  });
+  const { cluster, client } = test;
+  await cluster.scale(1);
+  const [id = ""] = await untilJobs(1);
+  assertEquals(await sh("squeue", "--noheader", "--format=%k"), `${text} \\`);
+  const mayWrite = (path: string) => Deno.permissions.querySync({ name: "write", path }).state === "granted";
+  assertEquals(await client.gather(client.map(mayWrite, [`/${text}`, "/other"])), [true, false]);
+  assertEquals(await client.submit(() => Deno.env.get("GREETING")).result(), "hello");
+  assertEquals([...Deno.readDirSync(outer.path)].length, 1);
+
+  const script = await sh("scontrol", "write", "batch_script", id, "-");
+  const [secret = ""] = /(?<=^# dask-worker: ).*/m.exec(script) ?? [];
+  assertEquals(script.replace(secret, "(the worker's settings and private key)"), cluster.jobScript().trim());
+  const { security } = taskIn(script);
+  assertEquals(Object.keys(security).filter((field) => field.endsWith("Key")), ["tlsWorkerKey"]);
+  assertEquals(atob(secret).match(/BEGIN PRIVATE KEY/g)?.length, 1);
+
+  // The namespace has only the processes of these tests. The patterns are in a file, not in arguments.
+  const patterns = test.folder.file(
+    "patterns",
+    `${secret.slice(0, 60)}\n${security.tlsWorkerKey?.split("\n")[2]}\n`,
+  );
+  const search = 'grep -lsrFf "$0" "$0" "$1" /proc/[0-9]*/cmdline /proc/[0-9]*/environ; true';
+  assertEquals(await sh("sh", "-c", search, patterns, logDirectory), patterns);
+  assertStringIncludes(Deno.readTextFileSync(`${logDirectory}/dask-worker-${id}.log`), "+ exec");
+
+  const stranger = { ...await Security.temporary(), tlsCaFile: security.tlsCaFile ?? "" };
+  await assertRejects(
+    () => Client.connect(cluster.schedulerAddress, { security: stranger }),
+    DistributedError,
+  );
+});
+
+/** Returns the command of a program that starts a cluster, with net, read and the permissions in `flags`. */
+function program(options: object, body: string, ...flags: string[]) {
+  const source = `import { SlurmCluster } from "${import.meta.resolve("../../mod.ts")}";
+    await using cluster = await SlurmCluster.start(${
+    JSON.stringify({ cores: 1, walltime: "30m", ...options })
+  });
+    ${body}`;
+  return programCommand(source, "-NR", ...flags);
+}
+
+Deno.test("SlurmCluster.start refuses to send its jobs to loopback", async () => {
+  assertStringIncludes(
+    (await runToEnd({ command: program({}, "", "--allow-run") })).stderr,
+    "Add --allow-sys",
+  );
+});
+
+Deno.test("SlurmCluster's tasks may write if the program may, and not otherwise", async () => {
+  using folder = new Folder();
+  const body = `await cluster.scale(1);
+    const client = await cluster.connectClient();
+    console.log(await client.submit(() => Deno.permissions.querySync({ name: "write" }).state).result());`;
+  for (const [flag, state] of [["--allow-write", "granted"], ["--allow-env", "prompt"]] as const) {
+    const command = program({ logDirectory: folder.path }, body, "--allow-run", "--allow-sys", flag);
+    const { stdout, stderr } = await runToEnd({ command });
+    assertEquals(stdout, `${state}\n`, stderr);
+  }
+});
+
+// One test, because both parts wait for about a minute.
+Deno.test("The jobs of a killed program end by themselves, while another's successor takes over", async () => {
+  using folder = new Folder();
+  const body = `await cluster.scale(1); console.log("running"); await cluster.scale(2);`;
+  const command = program(
+    { logDirectory: folder.path, directives: ["--hold"] },
+    body,
+    "--allow-sys",
+    "--allow-run=sbatch,squeue,scancel",
+  );
+  await using killed = new TestProcess({ command });
+  const [running = ""] = await untilJobs(1, "pending");
+  await sh("scontrol", "release", running);
+  await killed.line(/running/, { stream: "stdout" });
+  const [pending = ""] = await untilJobs(1, "pending");
+  killed.kill("SIGKILL");
+  await killed.ended;
+  await sh("scontrol", "release", pending);
+
+  await using test = await startCluster({ walltime: "1m" });
+  const { cluster, client } = test;
+  await cluster.scale(1);
+  const value = await client.scatter(new Uint8Array(1e6));
+  await pollUntil(() => cluster.workers.size === 1 && !cluster.workers.has("0"), 100);
+  await sh("sh", "-c", `while squeue -h -j ${running},${pending} | grep -q .; do sleep 0.5; done`);
+  assertEquals(await client.submit((bytes: Uint8Array) => bytes.length, value).result(), 1e6);
+  for (const id of [running, pending]) {
+    assertEquals(await sh("squeue", "--noheader", "--states=all", `--jobs=${id}`, "--format=%T"), "FAILED");
+    assertMatch(Deno.readTextFileSync(`${folder.path}/dask-worker-${id}.log`), /(?:for|within) 60 s/);
+  }
+});
