@@ -1,7 +1,7 @@
 /**
  * Compares Bags with Dask Bag, Dask DataFrame and DuckDB, on two cores each, and checks that their results
- * are equal. Each measurement follows a run on a file of 5 % of the size. Prints a table, and writes it to
- * `docs/performance.md`.
+ * are equal. Each measurement follows a run on a file of 5 % of the size. Then runs the comparisons of
+ * `pipelines.ts`. Prints two tables, and writes them to `docs/performance.md`.
  *
  * `deno task bench bag [--rounds N] [--rows N] [--only JOB] [--no-peers] [--no-write]`
  */
@@ -18,6 +18,7 @@ import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
 import { writeSales } from "./data.ts";
 import { JOBS, type Totals } from "./jobs.ts";
+import { PIPELINES } from "./pipelines.ts";
 
 const PEERS = ["bag", "dataframe", "duckdb"] as const;
 
@@ -41,7 +42,11 @@ interface Measured {
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: `Rounds of each job, for at most ${SECONDS_MAX} s [3]` },
   rows: { type: "string", value: "N", help: "Rows in each file [4000000]" },
-  only: { type: "string", value: "JOB", help: `One of ${Object.keys(JOBS).join(", ")}; writes nothing` },
+  only: {
+    type: "string",
+    value: "JOB",
+    help: `One of ${Object.keys({ ...JOBS, ...PIPELINES }).join(", ")}; writes nothing`,
+  },
   peers: { type: "boolean", help: "Measure the other systems too; otherwise writes nothing [on]" },
   write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
 });
@@ -103,6 +108,13 @@ for (const [job, title, extension, peers] of TABLE) {
   lines.push(`| ${cells.join(" | ")} |`);
   printLine(lines.at(-1) ?? "");
 }
+
+const pipelines = ["| job | time | baseline | its time | ratio |", "|---|--:|---|--:|--:|"];
+for (const [job, compare] of Object.entries(PIPELINES)) {
+  if (text["only"] !== undefined && text["only"] !== job) continue;
+  pipelines.push(await compare({ client, small, large, rows, rounds }));
+  printLine(pipelines.at(-1) ?? "");
+}
 if (text["only"] === undefined && hasPeers && on["write"] !== false) {
   const facts = `DuckDB ${DUCKDB}. Rows: ${rows.toLocaleString("en")}. Rounds: up to ${rounds}.`;
   await replaceSection(
@@ -110,5 +122,6 @@ if (text["only"] === undefined && hasPeers && on["write"] !== false) {
     "bag",
     [`${await describeEnvironment(python)} ${facts}`, "", ...lines].join("\n"),
   );
+  await replaceSection(PAGE, "pipelines", pipelines.join("\n"));
   printLine("\nwritten to docs/performance.md");
 }

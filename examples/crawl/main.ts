@@ -2,7 +2,8 @@
 //
 //   deno run --allow-net --allow-read examples/crawl/main.ts http://localhost:8000/
 
-import { asCompleted, currentTask, LocalCluster } from "jsr:@dask/distributed";
+import { Client, currentTask } from "jsr:@dask/distributed";
+import { from } from "jsr:@dask/distributed/bag";
 
 const MAX_PAGES = 1000;
 
@@ -22,29 +23,22 @@ async function fetchPage(url: string): Promise<{ url: string; title: string; lin
 if (Deno.args[0] === undefined) throw new Error("Usage: main.ts URL");
 const start = new URL(Deno.args[0]);
 
-// These tasks mostly wait, so each thread runs several.
-await using cluster = await LocalCluster.start({ tasksPerThread: 10 });
-await using client = await cluster.connectClient();
-const polite = client.with({
-  rate: "20/s",
-  concurrency: 10,
-  retries: { times: 3, delay: "200ms" },
-  timeout: "30s",
-});
-
+await using client = await Client.connect();
 const seen = new Set([start.href]);
-const pages = asCompleted([polite.submit(fetchPage, start.href)]);
-for await (const future of pages) {
-  const error = await future.exception();
-  if (error !== undefined) {
-    console.log(`failed: ${error.message}`);
-    continue;
-  }
-  const { url, title, links } = await future.result();
-  console.log(`${url} ${title}`);
-  for (const link of links) {
-    if (new URL(link).origin !== start.origin || seen.has(link) || seen.size >= MAX_PAGES) continue;
-    seen.add(link);
-    pages.add(polite.submit(fetchPage, link));
+// Each round fetches the pages that the last one has found. The limits hold from round to round.
+for (let done = 0; done < seen.size;) {
+  const pages = from(client, [...seen].slice(done)).map(fetchPage, {
+    rate: "20/s",
+    concurrency: 10,
+    retries: { times: 3, delay: "200ms" },
+    timeout: "30s",
+    onFailedRow: ({ error }) => console.log(`failed: ${error.message}`),
+  });
+  done = seen.size;
+  for (const { url, title, links } of await pages.toArray()) {
+    console.log(`${url} ${title}`);
+    for (const link of links) {
+      if (new URL(link).origin === start.origin && seen.size < MAX_PAGES) seen.add(link);
+    }
   }
 }

@@ -3,27 +3,21 @@
 //
 //   deno run -A --no-lock examples/embeddings/main.ts README.md "What happens after a crash?"
 
-import { Client, progress } from "jsr:@dask/distributed";
+import { Client } from "jsr:@dask/distributed";
+import { from } from "jsr:@dask/distributed/bag";
 import { embed } from "./model.ts";
-
-const BATCH_SIZE = 16;
 
 const [file, query] = Deno.args;
 if (file === undefined || query === undefined) throw new Error("Usage: main.ts FILE QUERY");
 const lines = (await Deno.readTextFile(file)).split("\n").map((line) => line.trim()).filter(Boolean);
-const batches: string[][] = [];
-for (let i = 0; i < lines.length; i += BATCH_SIZE) batches.push(lines.slice(i, i + BATCH_SIZE));
-
-function similarities(vectors: number[][], [target = []]: number[][]): number[] {
-  return vectors.map((vector) => vector.reduce((sum, x, i) => sum + x * (target[i] ?? 0), 0));
-}
 
 await using client = await Client.connect();
-const target = client.submit(embed, [query]);
+const [target = []] = await client.submit(embed, [query]).result();
 // The vectors stay on the workers: only the scores come back.
-const futures = client.map(embed, batches).map((vectors) => client.submit(similarities, vectors, target));
-await progress(futures);
-const scores = (await client.gather(futures)).flat();
+const scores = await from(client, lines)
+  .mapBatches(embed, { size: 16 })
+  .map((vector) => vector.reduce((sum, x, i) => sum + x * (target[i] ?? 0), 0))
+  .toArray({ progress: true });
 
 const ranked = scores.map((score, i) => ({ score, line: lines[i] })).sort((a, b) => b.score - a.score);
 for (const { score, line } of ranked.slice(0, 3)) console.log(`${score.toFixed(2)} ${line}`);

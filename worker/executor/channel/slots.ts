@@ -137,6 +137,20 @@ export class Slots {
     act();
   }
 
+  /**
+   * Calls `act` with the stop checks disarmed, so that a closing thread can run its modules' exit listeners. A
+   * further request to close stops those too.
+   */
+  withoutStops(act: () => void): void {
+    const [runner, count] = [Atomics.exchange(this.stops, 0, NOBODY), Atomics.exchange(this.stops, 1, 0)];
+    try {
+      act();
+    } finally {
+      Atomics.compareExchange(this.stops, 1, 0, count);
+      Atomics.compareExchange(this.stops, 0, NOBODY, runner);
+    }
+  }
+
   /** Sets whether loops should make a function call, which is where V8 checks whether the heap is full. */
   setHeapCheck(isWanted: boolean): void {
     Atomics.store(this.stops, 2, isWanted ? 1 : 0);

@@ -91,7 +91,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     if (isEnding) return;
     isEnding = true;
     try {
-      exit();
+      host.slots.withoutStops(exit);
     } catch { // fails if a task has frozen `globalThis`, for example
       post({
         op: "unusable",

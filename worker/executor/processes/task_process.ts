@@ -32,8 +32,8 @@ import { Pipes } from "./pipes.ts";
 /** Size of a process's address space, in bytes. */
 const ADDRESSABLE = 2 ** 47;
 
-/** Milliseconds that a process gets to export its spans before it is killed. */
-const EXPORT_MS = 2000;
+/** Milliseconds that a process gets to clean up before it is killed. */
+const EXIT_MS = 2000;
 /** A process that dies without a reason within 1 s of getting a task may have been dead already. */
 const ALREADY_DEAD_SECONDS = 1;
 
@@ -188,11 +188,12 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     return { isReceiving, usage: this.usage };
   }
 
-  /** Kills the process at once, unless it may have spans to export. */
+  /** Kills the process at once, unless it may have spans to export, or is idle and may have exit listeners. */
   close(): void {
-    if (!isRegistered() || this.#isEnded || !this.runner.isReady) return this.terminate();
+    const mayCleanUp = isRegistered() || (this.tenancy.isUsed && this.runner.tasks.size === 0);
+    if (!mayCleanUp || this.#isEnded || !this.runner.isReady) return this.terminate();
     this.post({ op: "close" });
-    this.#killTimer ??= setTimeout(() => this.terminate(), EXPORT_MS);
+    this.#killTimer ??= setTimeout(() => this.terminate(), EXIT_MS);
   }
 
   terminate(): void {
