@@ -39,8 +39,7 @@ export interface ByteStream {
    * The chunk belongs to the stream, and is valid only until the next `read`; copy it to keep it longer.
    *
    * @param room Optional destination buffer. To save a copy, a stream may read into it and return a prefix of
-   * it. Until the next call, the stream may write further bytes after that prefix. TLS streams ignore this
-   * buffer.
+   * it.
    *
    * @throws {Error} If the connection broke, or was aborted or closed by this side.
    */

@@ -29,6 +29,11 @@ export class UnreadBytes {
   /** The block that the reader is using. */
   #lent: ArrayBuffer | undefined = undefined;
 
+  /** Number of calls of `shift` that would empty the queue. */
+  get chunkCount(): number {
+    return this.#pieces.size;
+  }
+
   /** Adds bytes without copying them. They must stay valid. */
   push(bytes: Uint8Array): void {
     this.length += bytes.length;

@@ -1,7 +1,9 @@
 /** Large values arrive unchanged over TLS, in both directions and on every kind of connection. */
 
 import { assert, assertEquals } from "@std/assert";
-import { Security } from "../../mod.ts";
+import { Client, Security } from "../../mod.ts";
+import { Certificates } from "../support/clusters/certificates.ts";
+import { startSchedulerProcess, startWorkerProcess } from "../support/clusters/role_processes.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { StreamPair } from "../support/tls/tls_pair.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
@@ -77,3 +79,34 @@ for (const protocol of ["tls", "tcp"] as const) {
     }
   });
 }
+
+/** Returns the SHA-256 of `bytes`. It also runs as a task. */
+async function sha256(bytes: Uint8Array): Promise<string> {
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", new Uint8Array(bytes))).toHex();
+}
+
+// Only a sender in another process gets far enough ahead for many chunks to arrive in one event-loop turn.
+Deno.test("Processes with and without a memory limit exchange many values at once, with equal hashes", async () => {
+  await using stack = new AsyncDisposableStack();
+  const certificates = stack.use(await Certificates.make(await Security.temporary()));
+  const [scheduler, address] = await startSchedulerProcess(certificates);
+  stack.use(scheduler);
+  for (const [name, limit] of [["unlimited", "0"], ["limited", "2GiB"]] as const) {
+    stack.use(await startWorkerProcess(address, certificates, "--name", name, "--memory-limit", limit));
+  }
+  const client = stack.use(await Client.connect(address, { security: certificates.security }));
+  const on = (worker: string) => client.with({ workers: [worker] });
+  const check = async (size: number, seed: number) => {
+    const [from, to] = seed % 2 === 0 ? ["limited", "unlimited"] : ["unlimited", "limited"];
+    const bytes = pattern(size, seed);
+    const expected = await sha256(bytes);
+    using scattered = await client.scatter(bytes, { workers: [from] });
+    using uploaded = on(from).submit(sha256, scattered);
+    using moved = on(to).submit(sha256, scattered);
+    const hashes = await Promise.all([uploaded.result(), moved.result(), scattered.result().then(sha256)]);
+    assertEquals(hashes, [expected, expected, expected], `${size} bytes from the ${from} worker`);
+  };
+  const twoShards = 2 ** 26 + 70_001;
+  const similar = Array.from({ length: 24 }, (_, i) => 1_000_000 + i);
+  await Promise.all([...SIZES, ...SIZES, ...similar, twoShards].map(check));
+});

@@ -74,8 +74,8 @@ export class NodeStream implements ByteStream {
     });
   }
 
-  read(): Promise<Uint8Array | null> {
-    return this.#receiveBuffer.read();
+  read(room?: Uint8Array): Promise<Uint8Array | null> {
+    return this.#receiveBuffer.read(room);
   }
 
   // hot: per batch

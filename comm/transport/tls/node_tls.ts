@@ -133,7 +133,7 @@ function dialOptions(
     host,
     port,
     ...sni !== undefined && { servername: sni },
-    onread: receiveBuffer.onRead,
+    onread: receiveBuffer.onRead(),
     // As in Dask, trust rests on the cluster's CA alone: host names and addresses are not checked.
     checkServerIdentity: () => undefined,
   };

@@ -1,17 +1,16 @@
 /**
- * Buffers the chunks that a TLS socket receives until they are read.
+ * Takes the chunks that a TLS socket receives. While the reader waits for a large frame, they are copied
+ * straight into that frame, and the reader wakes once for all chunks of an event-loop turn. Otherwise they
+ * are queued, and the socket is paused when the reader falls behind.
  *
- * A dialled socket writes into this queue's buffers (the `onread` option), which are reused once the reader
- * is done with them. An accepted socket has no such option, and allocates its own chunks (`data` events),
- * which are freed at that point. Either way, the socket is paused when the reader falls behind.
- *
- * A socket never writes directly into the reader's memory. That memory may be a `SharedArrayBuffer`, for
- * which the `onread` of Deno 2.9.10 reports bytes that it has not written.
+ * A socket never writes into the reader's memory itself. That memory may be a `SharedArrayBuffer`, for which
+ * the `onread` of Deno 2.9.10 reports bytes that it has not written.
  */
 
 import { freeChunk } from "../../../internal/free_chunk.ts";
+import { UnreadBytes } from "../unread_bytes.ts";
 
-/** Size of a receive buffer in bytes. A larger one gains nothing, because a TLS record has at most 16 KiB. */
+/** Size of a dialled socket's buffer in bytes: as much as Deno reads at once. */
 const BUFFER_BYTES = 64 * 1024;
 
 /** Number of unread chunks at which the socket is paused. */
@@ -19,131 +18,118 @@ const QUEUE_LIMIT = 2;
 
 /** The option `onread` of a socket of `node:net`. */
 export interface OnRead {
-  /** Returns memory for the socket to fill from its beginning. */
-  readonly buffer: () => Uint8Array;
+  /** The memory that the socket fills from its beginning, again and again. */
+  readonly buffer: Uint8Array;
   /** Called with the number of bytes that the socket wrote into `buffer`. */
   readonly callback: (length: number, buffer: Uint8Array) => boolean;
 }
 
-/** A queue of the chunks that a socket has received and its single reader has not read yet. */
+/** A read that waits for bytes. */
+interface PendingRead {
+  /** The reader's memory, if it gave any. */
+  readonly room: Uint8Array | undefined;
+  /** Number of bytes that were copied into `room`. */
+  filled: number;
+  readonly wake: () => void;
+}
+
+/** The bytes that a socket has received and its single reader has not read yet. */
 export class ReceiveBuffer {
-  readonly #free: ArrayBufferLike[] = [];
-  /** Our buffers that the socket or the reader is using. */
-  readonly #used = new Set<ArrayBufferLike>();
-  #chunks: Uint8Array[] = [];
-  #waiting: PromiseWithResolvers<Uint8Array | null> | undefined;
-  /** The chunk that the last `read` returned. Its buffer is not reused until the next `read`. */
-  #lent: Uint8Array | undefined;
+  readonly #unread = new UnreadBytes();
+  #pending: PendingRead | undefined;
   #paused = false;
   #ended = false;
   #discarding = false;
   #error: Error | undefined;
   #flow: (on: boolean) => void = () => {};
 
-  /** Returns memory for the socket to fill from its beginning. */
-  readonly buffer = (): Uint8Array => {
-    const own = this.#free.pop() ?? new ArrayBuffer(BUFFER_BYTES);
-    this.#used.add(own);
-    return new Uint8Array(own);
-  };
-
-  /** The `onread` option that makes a socket write into this queue. */
-  readonly onRead: OnRead = {
-    buffer: this.buffer,
-    callback: (length, buffer) => {
-      this.push(buffer.subarray(0, length));
-      return true;
-    },
-  };
+  /** Returns the `onread` option for a dialled socket, which then allocates no chunks. */
+  onRead(): OnRead {
+    return {
+      buffer: new Uint8Array(BUFFER_BYTES),
+      callback: (length, buffer) => {
+        this.#receive(buffer.subarray(0, length));
+        return true;
+      },
+    };
+  }
 
   /** Sets the function that stops and resumes the socket. */
   onFlow(flow: (on: boolean) => void): void {
     this.#flow = flow;
   }
 
-  /** Adds a chunk from the socket. Chunks that were in flight when the socket was paused are accepted too. */
-  push({ buffer, byteOffset, length }: Uint8Array): void {
-    // Not a `Buffer`, whose `slice` would return a view of memory that is about to be freed.
-    const chunk = new Uint8Array(buffer, byteOffset, length);
-    if (this.#discarding) return this.#reuse(chunk);
-    const waiting = this.#waiting;
-    if (waiting !== undefined) {
-      this.#waiting = undefined;
-      this.#lent = chunk;
-      waiting.resolve(chunk);
-      return;
-    }
-    this.#chunks.push(chunk);
-    if (this.#paused || this.#chunks.length < QUEUE_LIMIT) return;
-    this.#paused = true;
-    this.#flow(false);
+  /** Adds a chunk that an accepted socket has allocated: such a socket has no `onread` option. */
+  push(chunk: Uint8Array): void {
+    this.#receive(chunk);
+    // Left to the garbage collector, the chunks of a fast transfer would pile up to more than 100 MiB.
+    if (ownsBuffer(chunk)) freeChunk(chunk.buffer);
   }
 
-  /** Next chunk, valid until the next call; `null` at the end. */
-  read(): Promise<Uint8Array | null> {
-    if (this.#waiting !== undefined) {
-      return Promise.reject(new TypeError("Cannot read from a stream while another read is pending"));
+  /** Copies a chunk, even if the socket is paused: it may have been in flight. */
+  #receive(chunk: Uint8Array): void { // hot: per chunk
+    if (this.#discarding || chunk.length === 0) return;
+    const pending = this.#pending;
+    pending?.wake();
+    // A read waits only while the queue is empty, so the room is full before anything is queued.
+    this.#unread.pushCopy(pending === undefined ? chunk : fillRoom(pending, chunk));
+    if (this.#unread.chunkCount >= QUEUE_LIMIT) this.#setPaused(true);
+  }
+
+  /** Returns the next bytes, which are valid until the next call; `null` at the end. See `ByteStream.read`. */
+  async read(room?: Uint8Array): Promise<Uint8Array | null> { // hot: per message
+    if (this.#pending !== undefined) {
+      throw new TypeError("Cannot read from a stream while another read is pending");
     }
-    this.#release();
-    const chunk = this.#chunks.shift();
-    if (chunk !== undefined) {
-      this.#lent = chunk;
-      if (this.#chunks.length < QUEUE_LIMIT) this.#wake();
-      return Promise.resolve(chunk);
+    let chunk = this.#unread.shift();
+    if (chunk === undefined && !this.#ended && this.#error === undefined) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const pending = this.#pending = { room, filled: 0, wake: resolve };
+      await promise;
+      this.#pending = undefined;
+      chunk = pending.filled > 0 ? room?.subarray(0, pending.filled) : this.#unread.shift();
     }
-    if (this.#ended) return Promise.resolve(null);
-    if (this.#error !== undefined) return Promise.reject(this.#error);
-    this.#waiting = Promise.withResolvers();
-    this.#wake();
-    return this.#waiting.promise;
+    if (this.#unread.chunkCount < QUEUE_LIMIT) this.#setPaused(false);
+    if (chunk !== undefined) return chunk;
+    if (this.#ended) return null;
+    throw this.#error;
   }
 
   /** Marks the end of the stream: the peer closed its side. */
   end(): void {
     if (this.#error === undefined) this.#ended = true;
-    this.#settle((waiting) => waiting.resolve(null));
+    this.#pending?.wake();
   }
 
   /** Marks the connection as broken. Earlier chunks can still be read. Only the first error is kept. */
   fail(error: Error): void {
-    if (this.#ended || this.#error !== undefined) return;
-    this.#error = error;
-    this.#settle((waiting) => waiting.reject(error));
+    if (!this.#ended) this.#error ??= error;
+    this.#pending?.wake();
   }
 
   /** Drops all chunks, present and future. */
   discard(error: Error): void {
     this.#discarding = true;
-    this.#chunks = [];
+    this.#unread.clear();
     this.#ended = false;
     this.fail(error);
-    this.#wake();
+    this.#setPaused(false);
   }
 
-  #release(): void {
-    const lent = this.#lent;
-    if (lent === undefined) return;
-    this.#lent = undefined;
-    // Left to the garbage collector, the chunks of a fast transfer would pile up to more than 100 MiB.
-    if (!this.#used.has(lent.buffer) && ownsBuffer(lent)) freeChunk(lent.buffer);
-    else this.#reuse(lent);
+  #setPaused(paused: boolean): void {
+    if (this.#paused === paused) return;
+    this.#paused = paused;
+    this.#flow(!paused);
   }
+}
 
-  #reuse({ buffer }: Uint8Array): void {
-    if (this.#used.delete(buffer) && this.#free.length < QUEUE_LIMIT) this.#free.push(buffer);
-  }
-
-  #wake(): void {
-    if (!this.#paused) return;
-    this.#paused = false;
-    this.#flow(true);
-  }
-
-  #settle(settle: (waiting: PromiseWithResolvers<Uint8Array | null>) => void): void {
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    if (waiting !== undefined) settle(waiting);
-  }
+/** Copies as much of `chunk` as fits into the room of a read. Returns the rest. */
+function fillRoom(read: PendingRead, chunk: Uint8Array): Uint8Array {
+  if (read.room === undefined) return chunk;
+  const count = Math.min(chunk.length, read.room.length - read.filled);
+  read.room.set(chunk.subarray(0, count), read.filled);
+  read.filled += count;
+  return chunk.subarray(count);
 }
 
 /** Whether a chunk is all of its buffer, and so no part of a pool. */

@@ -1,4 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { createHash } from "node:crypto";
+import * as fc from "fast-check";
 import { ReceiveBuffer } from "./receive_buffer.ts";
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
@@ -44,30 +46,80 @@ Deno.test("ReceiveBuffer pauses the socket at two unread chunks, and resumes it 
   assertEquals(flow, [false, true]);
 });
 
-Deno.test("ReceiveBuffer hands no buffer to the socket that the reader or the queue holds", async () => {
+Deno.test("ReceiveBuffer copies all chunks of one turn into the reader's room, and queues what is left", async () => {
   const receiveBuffer = new ReceiveBuffer();
-  const held = new Set<ArrayBufferLike>();
-  const receive = (value: number): void => {
-    const buffer = receiveBuffer.buffer();
-    assertEquals(held.has(buffer.buffer), false);
-    buffer[0] = value;
-    held.add(buffer.buffer);
-    receiveBuffer.push(buffer.subarray(0, 1));
-  };
-  let lent: ArrayBufferLike | undefined;
-  let next = 0;
-  let read = 0;
-  // Bursts of 1, 2, 3 chunks: reader behind, level, waiting.
-  for (let round = 0; round < 30; round++) {
-    const burst = round % 3 + 1;
-    for (let i = 0; i < burst; i++) receive(next++ % 251);
-    for (let i = 0; i < burst; i++) {
-      if (lent !== undefined) held.delete(lent);
-      const chunk = await receiveBuffer.read();
-      assertEquals(chunk, bytes(read++ % 251));
-      lent = chunk?.buffer;
-    }
-  }
+  const flow: boolean[] = [];
+  receiveBuffer.onFlow((on) => flow.push(on));
+  const memory = new Uint8Array(new SharedArrayBuffer(7));
+  const reading = receiveBuffer.read(memory.subarray(1, 6));
+  for (const chunk of [bytes(1), bytes(2, 3), bytes(4), bytes(5, 6, 7)]) receiveBuffer.push(chunk);
+  assertEquals(await reading, bytes(1, 2, 3, 4, 5));
+  assertEquals([...memory], [0, 1, 2, 3, 4, 5, 0]);
+  assertEquals(await receiveBuffer.read(), bytes(6, 7));
+  assertEquals(flow, []);
+});
+
+Deno.test("ReceiveBuffer returns a partly filled room, and writes no more into it", async () => {
+  const receiveBuffer = new ReceiveBuffer();
+  const room = new Uint8Array(4);
+  const reading = receiveBuffer.read(room);
+  receiveBuffer.push(bytes(1, 2));
+  assertEquals(await reading, bytes(1, 2));
+  receiveBuffer.push(bytes(3));
+  assertEquals(room, bytes(1, 2, 0, 0));
+  assertEquals(await receiveBuffer.read(), bytes(3));
+});
+
+Deno.test("ReceiveBuffer returns the bytes in a room before an end or a failure of the same turn", async () => {
+  const [ending, failing] = [new ReceiveBuffer(), new ReceiveBuffer()];
+  const reads = [ending, failing].map((receiveBuffer) => receiveBuffer.read(new Uint8Array(4)));
+  ending.push(bytes(1));
+  ending.end();
+  failing.push(bytes(2));
+  failing.fail(new Error("broken"));
+  assertEquals(await Promise.all(reads), [bytes(1), bytes(2)]);
+  assertEquals(await ending.read(new Uint8Array(4)), null);
+  await assertRejects(() => failing.read(new Uint8Array(4)), Error, "broken");
+});
+
+Deno.test("ReceiveBuffers keep their bytes apart and in order, with any chunks, rooms and pace", async () => {
+  const size = fc.oneof(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 65_536 }));
+  const connection = fc.record({
+    isDialled: fc.boolean(),
+    bursts: fc.array(fc.array(size, { maxLength: 5 }), { maxLength: 8 }),
+    rooms: fc.array(fc.option(fc.integer({ min: 1000, max: 200_000 }), { freq: 3, nil: undefined })),
+  });
+  const turn = () => new Promise((resolve) => setImmediate(resolve));
+  await fc.assert(fc.asyncProperty(fc.array(connection, { minLength: 2, maxLength: 4 }), async (all) => {
+    await Promise.all(all.map(async ({ isDialled, bursts, rooms }) => {
+      const receiveBuffer = new ReceiveBuffer();
+      const { buffer, callback } = receiveBuffer.onRead();
+      const [sent, received] = [createHash("sha256"), createHash("sha256")];
+      const send = async () => {
+        for (const burst of bursts) {
+          for (const length of burst) {
+            const chunk = isDialled ? buffer.subarray(0, length) : new Uint8Array(length);
+            sent.update(crypto.getRandomValues(chunk as Uint8Array<ArrayBuffer>));
+            if (isDialled) callback(length, buffer);
+            else receiveBuffer.push(chunk);
+          }
+          await turn();
+        }
+        receiveBuffer.end();
+      };
+      const receive = async () => {
+        for (let i = 0;; i++) {
+          const room = rooms[i];
+          const chunk = await receiveBuffer.read(room === undefined ? undefined : new Uint8Array(room));
+          if (chunk === null) return;
+          if (i % 3 === 0) await turn(); // the chunk must stay valid while all sockets receive
+          received.update(chunk);
+        }
+      };
+      await Promise.all([send(), receive()]);
+      assertEquals(received.digest("hex"), sent.digest("hex"));
+    }));
+  }));
 });
 
 Deno.test("ReceiveBuffer.discard drops present and future chunks, and resumes the socket", async () => {
@@ -82,24 +134,10 @@ Deno.test("ReceiveBuffer.discard drops present and future chunks, and resumes th
   await assertRejects(() => receiveBuffer.read(), Error, "over");
 });
 
-Deno.test("ReceiveBuffer allocates no memory for chunks that it discards", () => {
+Deno.test("ReceiveBuffer frees a socket's large chunk at once, unless it is part of a buffer", async () => {
   const receiveBuffer = new ReceiveBuffer();
-  receiveBuffer.discard(new Error("closed"));
-  const buffers = new Set<ArrayBufferLike>();
-  for (let i = 0; i < 100; i++) {
-    const memory = receiveBuffer.onRead.buffer();
-    buffers.add(memory.buffer);
-    receiveBuffer.onRead.callback(1, memory);
-  }
-  assertEquals(buffers.size, 1);
-});
-
-Deno.test("ReceiveBuffer frees a socket's large chunk at the next read, unless it is part of a buffer", async () => {
-  const receiveBuffer = new ReceiveBuffer();
-  const [whole, part] = [new Uint8Array(65_536), new Uint8Array(65_536).subarray(1)];
+  const [whole, part] = [new Uint8Array(32_768).fill(1), new Uint8Array(32_768).fill(1).subarray(1)];
   for (const chunk of [whole, part]) receiveBuffer.push(chunk);
-  receiveBuffer.end();
-  assertEquals((await receiveBuffer.read())?.length, 65_536);
-  while (await receiveBuffer.read() !== null);
-  assertEquals([whole.length, part.length], [0, 65_535]);
+  assertEquals([whole.length, part.length], [0, 32_767]);
+  assertEquals(await receiveBuffer.read(), new Uint8Array(65_535).fill(1));
 });
