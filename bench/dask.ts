@@ -7,7 +7,6 @@
  * environment with `distributed` is created in the user's cache.
  */
 
-import { builtIn } from "../runtime/config/defaults.ts";
 import { TestProcess } from "../tests/support/processes.ts";
 import { pythonWithDask } from "../tools/setup/python.ts";
 import { toolFlags } from "../tools/common/flags.ts";
@@ -36,15 +35,7 @@ import { full, workloads } from "./workloads.ts";
 import type { TlsRole } from "../mod.ts";
 
 /** Workload sizes for `--quick`. */
-const quick: Sizes = {
-  rounds: 2,
-  tasks: 200,
-  leaves: 32,
-  submits: 20,
-  calls: 200,
-  nbytes: 8 * 2 ** 20,
-  transfers: 1,
-};
+const quick: Sizes = { ...full, tasks: 200, leaves: 32, submits: 20, calls: 200 };
 
 /**
  * Workload sizes for Dask, which would take many minutes with the full ones. Its rates barely depend on the
@@ -65,11 +56,6 @@ interface Comparison {
   /** Certificates of the roles. */
   readonly certificates: Certificates;
 }
-
-/** Environment variables that make glibc use huge pages, as nannies set them for their workers. */
-const LARGE_PAGES: Readonly<Record<string, string>> = {
-  GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")),
-};
 
 /** Runs a client program on a new cluster, and returns its measurements. */
 async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): Promise<Measured> {
@@ -93,11 +79,10 @@ async function measureBare(protocol: Protocol, certificates: Certificates, sizes
   await using server = new TestProcess({
     command: [...command, "serve", ...files("worker")],
     name: "limits",
-    env: LARGE_PAGES,
   });
   const [, port = ""] = await server.line(/^port (\d+)\n/m, { stream: "stdout" });
   const dialled = [...command, "dial", ...files("client"), port, JSON.stringify(sizes)] as const;
-  return await printedBy({ command: dialled, env: LARGE_PAGES });
+  return await printedBy({ command: dialled });
 }
 
 /** Measures the baseline and new clusters of both kinds, alternating between them. */

@@ -49,7 +49,6 @@ export function quantile(values: readonly number[], at = 0.5): number {
 
 function rows(sizes: Sizes): Row[] {
   const of = (measured: Measured, name: string) => measured[name] ?? [];
-  const mib = sizes.nbytes / 2 ** 20;
   const count = (n: number) => n.toLocaleString("en");
   return [
     {
@@ -96,20 +95,6 @@ function rows(sizes: Sizes): Row[] {
       value: (m) => 1e3 * quantile(of(m, "rpc"), 0.99),
       bare: (m) => 1e3 * quantile(of(m, "rpc"), 0.99),
     },
-    {
-      name: `gather of one result of ${mib} MiB`,
-      unit: "MiB/s",
-      isRate: true,
-      value: (m) => mib / quantile(of(m, "gatherBulk")),
-      bare: (m) => mib / quantile(of(m, "bulk")),
-    },
-    {
-      name: `task that needs ${mib} MiB from another worker`,
-      unit: "MiB/s",
-      isRate: true,
-      value: (m) => mib / quantile(of(m, "workerToWorker")),
-      bare: (m) => mib / quantile(of(m, "bulk")),
-    },
   ];
 }
 
@@ -140,22 +125,17 @@ export function table(runs: Runs, sizes: Sizes, daskSizes: Sizes = sizes): strin
       lines.push(`| ${cells.join(" | ")} |`);
     }
   }
-  return `${lines.join("\n")}\n\n${limits(runs, sizes)}`;
+  return `${lines.join("\n")}\n\n${threadBaseline(runs)}`;
 }
 
 function cell(clusters: readonly Measured[], row: Row): number {
   return quantile(clusters.map(row.value));
 }
 
-/** Describes the baselines that use no socket: a message to a thread, and a memory copy. */
-function limits({ bare }: Runs, { nbytes }: Sizes): string {
-  const median = (name: string) => {
-    const values = [...bare.tls, ...bare.tcp].map((measured) => quantile(measured[name] ?? []));
-    return Number((1e3 * quantile(values)).toPrecision(2));
-  };
-  return `In the same run, a message to a thread and back took ${median("thread")} ms, and a copy of ${
-    nbytes / 2 ** 20
-  } MiB\ninto new memory ${median("copy")} ms.`;
+/** Describes the baseline that uses no socket: a message to a thread. */
+function threadBaseline({ bare }: Runs): string {
+  const seconds = quantile([...bare.tls, ...bare.tcp].map((measured) => quantile(measured["thread"] ?? [])));
+  return `In the same run, a message to a thread and back took ${Number((1e3 * seconds).toPrecision(2))} ms.`;
 }
 
 function shown(value: number, { unit }: Row): string {

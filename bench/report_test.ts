@@ -15,7 +15,7 @@ const sizes: Sizes = {
 function measured(factor: number): Measured {
   const seconds = [4, 1, 2].map((s) => s * factor);
   return Object.fromEntries(
-    ["mapGather", "tree", "latency", "rpc", "gatherBulk", "workerToWorker"].map((name) => [name, seconds]),
+    ["mapGather", "tree", "latency", "rpc"].map((name) => [name, seconds]),
   );
 }
 
@@ -27,7 +27,7 @@ Deno.test("quantile returns the median by default, and other quantiles on reques
 });
 
 Deno.test("table shows rates, times, speed-ups and the cost of TLS", () => {
-  const bare = { rpc: [0.5], bulk: [0.25], thread: [0.00005], copy: [0.2] };
+  const bare = { rpc: [0.5], thread: [0.00005] };
   const runs = {
     python: { tcp: [measured(8)], tls: [measured(10)] },
     deno: { tcp: [measured(1), measured(1), measured(99)], tls: [measured(1.25)] },
@@ -42,8 +42,7 @@ Deno.test("table shows rates, times, speed-ups and the cost of TLS", () => {
   assertMatch(line("submit → result, median | tcp"), /16,000 ms \| 2,000 ms \| 8\.0× \| {2}\| {2}\|$/);
   assertMatch(line("submit → result, median | tls"), /20,000 ms \| 2,500 ms \| 8\.0× \| 25 % \| {2}\|$/);
   assertMatch(line("RPC round trip, median | tls"), /\| 500 ms \|$/);
-  assertMatch(line("gather of one result of 1 MiB | tcp"), /\| 4\.00 MiB\/s \|$/);
-  assertMatch(lines.at(-2) ?? "", /a thread and back took 0\.05 ms, and a copy of 1 MiB$/);
+  assertMatch(lines.at(-1) ?? "", /a thread and back took 0\.05 ms\.$/);
 });
 
 Deno.test("replaceSection replaces only the text between its markers, wraps it, and requires both markers", async () => {

@@ -6,7 +6,7 @@ import json
 import sys
 import time
 
-from distributed import Client, wait
+from distributed import Client
 from distributed.security import Security
 
 
@@ -16,14 +16,6 @@ def inc(x):
 
 def add(x, y):
     return x + y
-
-
-def make_bytes(nbytes, seed):
-    return bytes([seed % 251]) * nbytes
-
-
-def measure(a, b):
-    return len(a) + len(b) + a[-1] + b[-1]
 
 
 class Program:
@@ -78,33 +70,6 @@ class Program:
             yield time.perf_counter() - start
             assert len(holders[future.key]) == 1
 
-    async def gather_bulk(self):
-        nbytes = self.sizes["nbytes"]
-        for seed in self.distinct(self.sizes["transfers"]):
-            future = self.client.submit(make_bytes, nbytes, seed)
-            await wait(future)
-            start = time.perf_counter()
-            value = await future
-            yield time.perf_counter() - start
-            assert len(value) == nbytes and value[-1] == seed % 251
-            del future, value
-
-    async def worker_to_worker(self):
-        nbytes = self.sizes["nbytes"]
-        for _ in range(self.sizes["transfers"]):
-            one, two = self.distinct(2)
-            left = self.client.submit(make_bytes, nbytes, one)
-            right = self.client.submit(make_bytes, nbytes, two)
-            await wait([left, right])
-            holders = await self.client.scheduler.who_has(keys=[left.key, right.key])
-            assert holders[left.key] != holders[right.key], "nothing is to be transferred"
-            start = time.perf_counter()
-            total = self.client.submit(measure, left, right)
-            value = await total
-            yield time.perf_counter() - start
-            assert value == 2 * nbytes + one % 251 + two % 251
-            del left, right, total
-
 
 async def main():
     address, ca, cert, key, sizes, *names = sys.argv[1:]
@@ -119,8 +84,6 @@ async def main():
             "tree": program.tree,
             "latency": program.latency,
             "rpc": program.rpc,
-            "gatherBulk": program.gather_bulk,
-            "workerToWorker": program.worker_to_worker,
         }
         results = {name: [seconds async for seconds in workloads[name]()] for name in names}
     print(json.dumps(results))

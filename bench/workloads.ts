@@ -263,11 +263,13 @@ function lockAndRelease(client: Client, sizes: Sizes): Promise<number[]> {
 }
 
 /** Workloads that are also measured with Python's Dask. */
-export const workloads = { mapGather, tree, latency, rpc, gatherBulk, workerToWorker };
+export const workloads = { mapGather, tree, latency, rpc };
 
 /** All workloads by name. */
 export const allWorkloads: Readonly<Record<string, Workload>> = {
   ...workloads,
+  gatherBulk,
+  workerToWorker,
   firstTask,
   newFunction,
   chain,
