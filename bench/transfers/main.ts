@@ -5,6 +5,7 @@
  * `deno task bench transfers [--route NAME] [--rounds N] [--python PYTHON]`
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import type { Certificates } from "../../tests/support/clusters/certificates.ts";
@@ -22,6 +23,11 @@ const VALUE_MB = [1, 16, 256];
 /** Megabytes that one measurement moves, whatever the size of its values. */
 const TOTAL_MB = 256;
 const MEMORY_LIMIT = "2GiB";
+/**
+ * Milliseconds before each round, in which the last cluster frees its values. That would slow down the bare
+ * socket, which unlike the clusters has nothing to prepare before its clock starts.
+ */
+const REST_MS = 500;
 
 const LABELS: Readonly<Record<Route, string>> = {
   workers: "worker to worker",
@@ -76,6 +82,7 @@ async function measure(
 ): Promise<Record<System, number[]>> {
   const rates: Record<System, number[]> = { socket: [], dask: [], unlimited: [], limited: [] };
   for (let round = 0; round < rounds; round++) {
+    await sleep(REST_MS);
     for (const name of SYSTEMS) {
       const seconds = await systems[name].ask<number>(JSON.stringify(transfer));
       rates[name].push(transfer.nbytes * transfer.count / MB / seconds);
