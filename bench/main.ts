@@ -8,7 +8,8 @@ import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/common/s
 
 /** The benchmarks, by name. */
 export const BENCHMARKS = {
-  dask: program("bench/dask.ts", "Throughput, latency and bulk transfers, compared with Dask"),
+  dask: program("bench/dask.ts", "Throughput and latency, compared with Dask"),
+  transfers: program("bench/transfers/main.ts", "Large values over TLS, compared with Dask and a socket"),
   peers: program(
     "bench/peers.ts",
     "Small tasks, compared with Dask, Ray, HyperQueue, BullMQ and a thread pool",
@@ -45,15 +46,17 @@ async function compareWithPeers(args: readonly string[]): Promise<number> {
     return USAGE_ERROR;
   }
   const code = await runSubcommand(BENCHMARKS.dask, args);
-  return code !== 0 || args.includes("--quick") ? code : await runSubcommand(BENCHMARKS.peers, args);
+  if (code !== 0 || args.includes("--quick")) return code;
+  return await runSubcommand(BENCHMARKS.transfers, []) || await runSubcommand(BENCHMARKS.peers, args);
 }
 
 if (import.meta.main) {
   Deno.exitCode = await dispatch({
     task: "bench",
     summary:
-      "Without a name, runs `dask` and `peers`, which install the other systems, and writes their tables\n" +
-      "to docs/performance.md. --no-write only prints them; --quick is a short run of `dask` alone.\n" +
+      "Without a name, runs `dask`, `transfers` and `peers`, which install the other systems. The tables\n" +
+      "of `dask` and `peers` go to docs/performance.md, unless --no-write is given. --quick is a short run\n" +
+      "of `dask` alone.\n" +
       "`deno task bench NAME --help` lists the options of a benchmark.",
     subcommands: BENCHMARKS,
     runDefault: compareWithPeers,
