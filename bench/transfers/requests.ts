@@ -2,7 +2,7 @@
 
 import { TextLineStream } from "@std/streams/text-line-stream";
 
-/** The ways that values travel. `scatter` has its defaults, and `upload` is `scatter` without hash and copy. */
+/** The ways that values travel. `upload` is `scatter` without its default hash and copy. */
 export const ROUTES = ["workers", "gather", "upload", "scatter"] as const;
 
 /** One of {@linkcode ROUTES}. */

@@ -76,7 +76,7 @@ export class ReceiveBuffer {
     if (this.#unread.chunkCount >= QUEUE_LIMIT) this.#setPaused(true);
   }
 
-  /** Returns the next bytes, which are valid until the next call; `null` at the end. See `ByteStream.read`. */
+  /** Returns the next bytes, valid until the next call; `null` at the end. See `ByteStream.read`. */
   async read(room?: Uint8Array): Promise<Uint8Array | null> { // hot: per message
     if (this.#pending !== undefined) {
       throw new TypeError("Cannot read from a stream while another read is pending");
