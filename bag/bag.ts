@@ -140,8 +140,8 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   /**
-   * Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time, unless it
-   * has a `concurrency` or a `rate`. The rows keep their order in any case.
+   * Replaces each row by `fn(row)`. In a partition, an asynchronous `fn` runs for one row at a time, unless
+   * it has a `concurrency` or a `rate`. The rows keep their order in any case.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -290,8 +290,9 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   /**
-   * Sorts the rows by their keys. Rows with equal keys keep their order, also with `descending`. The Bag may be
-   * larger than memory. Keys of different types, such as numbers and strings, fail the job with a `TypeError`.
+   * Sorts the rows by their keys. Rows with equal keys keep their order, also with `descending`. The Bag may
+   * be larger than memory. Keys of different types, such as numbers and strings, fail the job with a
+   * `TypeError`.
    */
   sortBy(key: (row: T) => SortKey, options: SortOptions = {}): Bag<T> {
     const keyOf = sendable("Bag.sortBy", "key", key);

@@ -1,7 +1,8 @@
 /**
  * The tasks of a step with a `rate` or a `concurrency`. Each has one slice, and runs only that step, so that
  * its result stays in a cache when later steps change. It gives up its thread, and borrows a permit from the
- * scheduler for each call. A limit on the tasks themselves bounds how many slices are open, and so the memory.
+ * scheduler for each call. A limit on the tasks themselves bounds how many slices are open, and so the
+ * memory.
  */
 
 import { createHash } from "node:crypto";

@@ -1,6 +1,7 @@
 /**
- * Cuts a stage into *slices*: small partitions, so that a cache keeps nearly all calls that an interrupted job
- * has made, and so that batches are full. Their boundaries depend only on the rows and on the size of a batch.
+ * Cuts a stage into *slices*: small partitions, so that a cache keeps nearly all calls that an interrupted
+ * job has made, and so that batches are full. Their boundaries depend only on the rows and on the size of a
+ * batch.
  */
 
 import type { Job } from "../collection/job.ts";
@@ -83,7 +84,7 @@ function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
     const add = (pieces: readonly LaterPiece[], rows: number) => {
       if (slices.at(-1)?.rows === size && rows > 0) slices.push({ pieces: [], rows: 0, bytes: 0 });
       const last = slices.at(-1) as typeof slices[number];
-      last.pieces.push(...pieces);
+      for (const piece of pieces) last.pieces.push(piece);
       last.rows += rows;
     };
     for (const { pieces, rows } of parts) {

@@ -34,7 +34,7 @@ export async function sorted(
   );
   const shuffled = shuffleInRounds(length, count, (bounds) => {
     const divide = taskFunction("divideRun", { ...group, shared: { sign, bounds } });
-    return runs.map((run, index) => divide({ run: pick(run, 1), cuts, index }));
+    return runs.map((run, index) => divide({ sorted: run, cuts, index }));
   });
   job.progress.describe("shuffle", ["shuffle"]);
   return stageOf("sortBy", shuffled.map((pieces) => ({ pieces })), { kind: "sorted", sign });

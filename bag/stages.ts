@@ -53,7 +53,9 @@ export interface Stage {
   readonly counts?: readonly Count[] | undefined;
   /** Whether `counts` are from before a filter. */
   readonly mayHaveFewer?: boolean | undefined;
-  /** Set if the partitions are the slices of a limited step: how many must be open to use all of its limit. */
+  /**
+   * Set if the partitions are the slices of a limited step: how many must be open to use all of its limit.
+   */
   readonly slicesAtOnce?: number | undefined;
   /** At least one. */
   readonly partitions: readonly Partition<LaterPiece>[];

@@ -18,8 +18,8 @@ import type { FunctionStep, StepSettings } from "./tasks/pass.ts";
  */
 export interface StepOptions<T = unknown> {
   /**
-   * Maximum number of calls at once, in the whole cluster. They overlap within a thread, so it suits functions
-   * that wait. Default: no limit with a `rate`, and otherwise one call at a time in each task.
+   * Maximum number of calls at once, in the whole cluster. They overlap within a thread, so it suits
+   * functions that wait. Default: no limit with a `rate`, and otherwise one call at a time in each task.
    */
   concurrency?: number;
   /**

@@ -19,8 +19,8 @@ export function writerOf(job: Job, stage: Stage): PartWriter {
 }
 
 /**
- * Returns a task for each part. The user's functions run in other tasks if a cache stores their rows, or if the
- * partitions are slices, of which many make one part.
+ * Returns a task for each part. The user's functions run in other tasks if a cache stores their rows, or if
+ * the partitions are slices, of which many make one part.
  */
 function writeTasks(job: Job, stage: Stage, destination: Destination): Delayed<Output<Part>>[] {
   const end = { kind: "write", destination } as const;

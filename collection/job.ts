@@ -225,7 +225,9 @@ export class Job implements Disposable {
     return value;
   }
 
-  /** Reports the failed rows of the outputs so far, and throws if those have skipped every row of a source. */
+  /**
+   * Reports the failed rows of the outputs so far, and throws if those have skipped every row of a source.
+   */
   async checkRows(): Promise<void> {
     await this.failedRows.report();
     for (const packs of Map.groupBy(this.#packsRead(), ({ source }) => source).values()) {

@@ -1,4 +1,6 @@
-/** The progress of a job in the user's terms: by the names of functions, and in rows where tasks count them. */
+/**
+ * The progress of a job in the user's terms: by the names of functions, and in rows where tasks count them.
+ */
 
 import { type Future, ownerOf } from "../client/futures/future.ts";
 import { barsOnStderr, progressOf } from "../client/futures/progress.ts";
@@ -28,7 +30,9 @@ export class JobProgress implements Disposable {
     this.#wait = signal === undefined ? {} : { signal };
   }
 
-  /** Shows the tasks whose keys begin with `name` under each of `titles`, such as the names of their steps. */
+  /**
+   * Shows the tasks whose keys begin with `name` under each of `titles`, such as the names of their steps.
+   */
   describe(name: string, titles: readonly string[]): void {
     this.#titles.set(name, new Set([...this.#titles.get(name) ?? [], ...titles]));
   }

@@ -120,8 +120,8 @@ export async function* cutSplit(split: Split): AsyncGenerator<Split> {
 }
 
 /**
- * Reads a split as batches of rows with their places, none of them empty. With `badRows: "skip"`, it calls `onSkip` for each
- * row that it leaves out.
+ * Reads a split as batches of rows with their places, none of them empty. With `badRows: "skip"`, it calls
+ * `onSkip` for each row that it leaves out.
  *
  * @throws {Error} `BadFileError` for a row that can't be read, `FileChangedError` if the file has changed.
  */

@@ -67,7 +67,9 @@ export interface TaskServices {
 export interface TaskChannel {
   /** Sends a report. It is lost if the scheduler is away, or the task has ended. */
   send(report: TaskReport): void;
-  /** Calls `listener` with the number of all permits of `run` whenever that grows, until it is disposed of. */
+  /**
+   * Calls `listener` with the number of all permits of `run` whenever that grows, until it is disposed of.
+   */
   onPermits(run: string, listener: (granted: number) => void): Disposable;
 }
 

@@ -14,14 +14,18 @@ import type { StepSettings } from "./pass.ts";
 import { Permits } from "./permits.ts";
 import { bytesOf } from "./row_errors.ts";
 
-/** Milliseconds that an aborted call gets to end, and keeps its permit. It is within a task's grace period. */
+/**
+ * Milliseconds that an aborted call gets to end, and keeps its permit. It is within a task's grace period.
+ */
 const GRACE_MS = 500;
 /** A timer that is later than this, in milliseconds, was blocked by other code in the thread. */
 const BLOCKED_MS = 100;
 /** The longest delay that `setTimeout` takes. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The end of the last attempt. `input` is a copy of the argument from before the first, if one was needed. */
+/**
+ * The end of the last attempt. `input` is a copy of the argument from before the first, if one was needed.
+ */
 export type Outcome<T> =
   | { readonly isDone: true; readonly value: T }
   | { readonly isDone: false; readonly error: unknown; readonly input: unknown };
@@ -174,7 +178,9 @@ class Attempt implements CurrentTask, Disposable {
     controller.abort(reason);
   }
 
-  /** Other tasks compute in this thread. If they have blocked it, the answer may be there and still unread. */
+  /**
+   * Other tasks compute in this thread. If they have blocked it, the answer may be there and still unread.
+   */
   #timeOutAfter(milliseconds: number, timeout: number): void {
     const due = performance.now() + milliseconds;
     this.#timer = setTimeout(() => {

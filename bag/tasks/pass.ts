@@ -87,7 +87,7 @@ export type End =
   | { readonly kind: "rows"; readonly limit: number } // an Output of an array
   | { readonly kind: "write"; readonly destination: Destination } // an Output of a Part
   | { readonly kind: "piece"; readonly isCheckedLater?: boolean } // a Piece
-  | { readonly kind: "run"; readonly key: UserFunction; readonly sign: number; readonly samples: number } // see `sorting.ts`
+  | { readonly kind: "run"; readonly key: UserFunction; readonly sign: number; readonly samples: number }
   | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
   | Keying & { readonly kind: "table" } // a Piece with keys
   | Keying & { readonly kind: "shuffle"; readonly bounds: readonly number[] }; // see `packPieces`
@@ -113,7 +113,9 @@ export interface Partition<P = Piece> {
 
 /** The argument of a task. */
 export interface PassInput<P = Piece> extends Partition<P> {
-  /** Position of the partition in its Bag, if the pass uses it. It would otherwise cause misses of a cache. */
+  /**
+   * Position of the partition in its Bag, if the pass uses it. It would otherwise cause misses of a cache.
+   */
   readonly index?: number;
   /** For the end `slices`: their number. */
   readonly slices?: number;

@@ -5,7 +5,9 @@ import { type Chunk, chunksOfRows, pieceOf } from "../../collection/tasks/pieces
 import { sliceOf } from "../../formats/common/row_places.ts";
 import type { PassContext } from "./pass_context.ts";
 
-/** Returns one piece more than there are `cuts`, which are ascending numbers of rows. The last has the rest. */
+/**
+ * Returns one piece more than there are `cuts`, which are ascending numbers of rows. The last has the rest.
+ */
 export function slicesOf(
   batches: Iterable<unknown[]>,
   cuts: readonly number[],
@@ -17,7 +19,7 @@ export function slicesOf(
     for (let start = 0; start < batch.length;) {
       while (before + start >= (cuts[slice] ?? Infinity)) slice++;
       const end = Math.min(batch.length, (cuts[slice] ?? Infinity) - before);
-      slices[slice]?.push(...chunksOfRows(sliceOf(batch, start, end)));
+      for (const chunk of chunksOfRows(sliceOf(batch, start, end))) slices[slice]?.push(chunk);
       start = end;
     }
     before += batch.length;

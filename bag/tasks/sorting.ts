@@ -1,6 +1,6 @@
 /**
- * The tasks of `sortBy`. Each partition is sorted into a *run*, and gives evenly spaced samples of it. One task
- * chooses the *cuts* between the new partitions from all samples. The runs are divided at these cuts and
+ * The tasks of `sortBy`. Each partition is sorted into a *run*, and gives evenly spaced samples of it. One
+ * task chooses the *cuts* between the new partitions from all samples. The runs are divided at these cuts and
  * shuffled, and each new partition merges what it gets.
  *
  * Rows with equal keys are ordered by their partition and their position in its run. That makes the sort
@@ -45,8 +45,8 @@ export interface Order {
 const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Sorts a partition. Returns its samples, and its run. The run's first chunk has the first key of each further
- * chunk and the last key of all, so that most chunks can be moved without being decoded.
+ * Sorts a partition. Returns its samples, and its run. The run's first chunk has the first key of each
+ * further chunk and the last key of all, so that most chunks can be moved without being decoded.
  */
 export async function sortedRun(
   batches: Batches,
@@ -58,7 +58,7 @@ export async function sortedRun(
   for await (const batch of batches) {
     for (let i = 0; i < batch.length; i++) { // hot: per row
       const own = comparableOf(key(batch[i]));
-      checksum = (checksum + (hashOf(own) | 1)) | 0;
+      checksum = (checksum + (checksumOf(own) | 1)) | 0;
       keys.push(own);
       rows.push(batch[i]);
     }
@@ -110,14 +110,17 @@ export function chooseCuts({ sign, count }: Order & { count: number }, pieces: r
   return toBytes(cuts, "keys");
 }
 
-/** Divides the run of the partition at `index` at the cuts. Returns the first round of its shuffle. */
+/**
+ * Divides the run from `sortedRun` of the partition `index` at the cuts. Returns the first round of its
+ * shuffle.
+ */
 export function divideRun(
   { sign, bounds }: Order & { bounds: readonly number[] },
-  input: { run: Piece; cuts: Piece; index: number },
+  input: { sorted: readonly Piece[]; cuts: Piece; index: number },
 ): Piece[] {
   const context = new PassContext();
   const cuts = fromBytes(input.cuts) as Rank[];
-  const [head, ...chunks] = chunksIn([input.run]);
+  const [head, ...chunks] = chunksIn(input.sorted.slice(1));
   const edges = context.decode((head as Chunk).bytes).keys as Comparable[];
   let target = 0;
   const reachesNext = (key: unknown, position: number) =>
@@ -148,8 +151,10 @@ export function* mergedRuns(
 ): Generator<unknown[]> {
   const [keys, rows]: [Comparable[], unknown[]] = [[], []];
   for (const batch of context.read(pieces)) {
-    keys.push(...batch.keys as Comparable[]);
-    rows.push(...batch.rows);
+    for (let i = 0; i < batch.rows.length; i++) { // hot: per row
+      keys.push(batch.keys[i] as Comparable);
+      rows.push(batch.rows[i]);
+    }
   }
   const order = orderOf(keys, sign); // the engine's sort finds the runs, and only merges them
   for (let start = 0; start < order.length; start += BATCH_ROWS) {
@@ -162,6 +167,16 @@ function orderOf(keys: readonly Comparable[], sign: number): number[] {
   return keys.map((_, i) => i).sort((a, b) =>
     compareKeys(keys[a] as Comparable, keys[b] as Comparable, sign)
   );
+}
+
+const float = new Float64Array(1);
+const floatBits = new Int32Array(float.buffer);
+
+/** Hashes a number by its bits, because `hashOf` would turn a fraction into text. */
+function checksumOf(key: Comparable): number { // hot: per row
+  if (typeof key !== "number") return hashOf(key);
+  float[0] = key;
+  return hashOf(hashOf(floatBits[0]) ^ floatBits[1] as number);
 }
 
 function compareRanks(a: Rank, b: Rank, sign: number): number {

@@ -12,7 +12,8 @@ import { bodyHash } from "./body_hash.ts";
 const hashes = new WeakMap<FunctionBody, FunctionBody["hash"]>();
 
 /**
- * Returns that hash. It is the body's own if it has no settings, and its local modules can see their location.
+ * Returns that hash. It is the body's own if it has no settings, and its local modules can see their
+ * location.
  */
 export function portableHash(fn: FunctionBody): FunctionBody["hash"] { // hot: per task
   let hash = hashes.get(fn);

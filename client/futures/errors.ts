@@ -75,8 +75,8 @@ export class TaskError extends DistributedError {
   /** Same as `remoteTask.index`, unless the error has an `index` of its own. */
   declare readonly index?: unknown;
   /**
-   * If a function of a Bag threw: the row, or the batch, that it was given, unless that has more than 100 kB or
-   * the error has a `row` of its own. It is not enumerable, so it is not printed with the error.
+   * If a function of a Bag threw: the row, or the batch, that it was given, unless that has more than 100 kB
+   * or the error has a `row` of its own. It is not enumerable, so it is not printed with the error.
    */
   declare readonly row?: unknown;
   /** Only the own properties of the error that the task threw, without those that the client adds. */

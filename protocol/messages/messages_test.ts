@@ -57,7 +57,7 @@ const BODIES = kind(same([["f", ARGS]], []), [
 ]);
 const LINE = { time: 1.5, key: "a", attempt: 1, level: "info", text: "t" };
 const LINES = kind(same([LINE, { ...LINE, key: null }], []), [ABSENT, ["t"], [{ ...LINE, level: "loud" }]]);
-const LINE_COUNT = kind(same(3, 0), [ABSENT, "3", -1, 1.5]);
+const COUNT = kind(same(3, 0), [ABSENT, "3", -1, 1.5]);
 const ABOUT_KEYS = { keys: KEYS, stimulus_id: TEXT };
 
 /** Fields of each message in one direction of a stream. The compiler reports those that are missing. */
@@ -174,11 +174,18 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   "worker-threads": { nthreads: kind(same(2, 0), [ABSENT, "2", -1, 1.5]) },
   "keep-alive": {},
   "log-event": { topic: TOPIC, msg: ANYTHING },
-  "task-output": { program: TEXT, dropped: LINE_COUNT, lines: LINES },
+  "task-output": { program: TEXT, dropped: COUNT, lines: LINES },
+  "rows-counted": {
+    key: KEY,
+    run: NAME,
+    seconds: kind(same(0.5, 0), [ABSENT, -1, Infinity]),
+    steps: kind(same([{ name: "f", done: 2, failed: 0 }], []), [ABSENT, [{ name: "f" }], [null]]),
+  },
+  "permits-used": { key: KEY, run: NAME, asked: COUNT, granted: COUNT, started: COUNT, ended: COUNT },
   "job-programs": {
     programs: kind(same([["a", 0], ["b", null]], []), [ABSENT, ["a"], [["a"]], [["a", 1.5]]]),
   },
-  "program-output": { job: NAME, first: LINE_COUNT, lines: LINES },
+  "program-output": { job: NAME, first: COUNT, lines: LINES },
   "close-stream": {},
   "steal-response": { key: KEY, state: orElse(null, kind(same("ready"), [ABSENT, 1])), stimulus_id: TEXT },
 };
@@ -230,6 +237,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
     ]),
   },
   "open-tunnel": { secret: NAME },
+  "permits-granted": { key: KEY, run: NAME, granted: COUNT },
   "tell-console": { wanted: kind(same(true, false), [ABSENT, 1, "true"]) },
   "close-stream": {},
 };

@@ -82,7 +82,7 @@ Deno.test("Rows overlap in a process of tasks, and cancelling the job aborts eac
 
 Deno.test("The first failed row aborts the calls beside it, and no other task fails with it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
-  await using server = new CountingServer({
+  await using server: CountingServer = new CountingServer({
     failsFirst: (x) => x === 7,
     holds: (x) => x === 7 ? server.until(() => server.open.size === 8) : new Promise(() => {}),
   });

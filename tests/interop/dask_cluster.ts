@@ -28,6 +28,7 @@ import {
   Worker,
   workerClient,
 } from "../../mod.ts";
+import { from } from "../../bag.ts";
 import { fetchExplanation } from "../../cli/commands/explain.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -454,6 +455,23 @@ Deno.test("Client refuses consoleLines, links and caches, which Dask's own sched
     () => client.links(client.schedulerAddress),
     DistributedError,
     "is Dask's Python scheduler",
+  );
+});
+
+Deno.test("A Bag's step has retries and failed rows on Dask's own scheduler, which refuses its limits", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using _worker = await Worker.start(address, { nthreads: 1 });
+  await using client = await Client.connect(address);
+  const bag = from(client, ["3", "{", "1"]);
+  const parse = (text: string) => JSON.parse(text) as number;
+  const failed: string[] = [];
+  const parsed = bag.map(parse, { retries: 1, onFailedRow: ({ row }) => failed.push(row) });
+  assertEquals([await parsed.sortBy((x) => x).toArray(), failed], [[1, 3], ["{"]]);
+  await assertRejects(
+    () => bag.map(parse, { rate: "5/s" }).count(),
+    TypeError,
+    "need this package's scheduler",
   );
 });
 

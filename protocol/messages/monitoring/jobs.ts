@@ -1,6 +1,5 @@
 /** Job records, as the scheduler sends them to the dashboard, the terminal and clients. */
 
-import type { StepRows } from "../streams/running_tasks.ts";
 import type { Key } from "../types/field_validators.ts";
 
 /** The id of a job: a short hexadecimal text that no other job has, also after a restart. */
@@ -39,6 +38,16 @@ export interface FunctionTotals extends TaskCounts {
   readonly runs: number;
   /** Total duration of those runs, in seconds. */
   readonly seconds: number;
+}
+
+/** The rows of one step, in some span of time. */
+export interface StepRows {
+  /** Name of the step's function. An inline function has its file and line. */
+  readonly name: string;
+  /** Number of rows for which the function has succeeded. */
+  readonly done: number;
+  /** Number of rows for which it has failed for good. */
+  readonly failed: number;
 }
 
 /** The rows of one step of a job's Bags. Rows that come from a cache are not counted. */

@@ -3,6 +3,7 @@
  * them the steps of Bags count their rows, and borrow permits for their calls.
  */
 
+import type { StepRows } from "../monitoring/jobs.ts";
 import {
   checkCount,
   checkKey,
@@ -16,16 +17,6 @@ import {
 
 /** Maximum number of steps in a report. */
 export const STEPS_MAX = 100;
-
-/** The rows of one step, in some span of time. */
-export interface StepRows {
-  /** Name of the step's function. An inline function has its file and line. */
-  readonly name: string;
-  /** Number of rows for which the function has succeeded. */
-  readonly done: number;
-  /** Number of rows for which it has failed for good. */
-  readonly failed: number;
-}
 
 /** Task → scheduler: the rows that its steps have handled since its last report. */
 export interface RowsCounted {
@@ -117,8 +108,5 @@ function rowsIn(message: RawMessage): RowsCounted {
 function permitsIn(message: RawMessage): PermitsUsed {
   const [asked, granted] = [checkCount(message, "asked"), checkCount(message, "granted")];
   const [started, ended] = [checkCount(message, "started"), checkCount(message, "ended")];
-  if (asked < granted || granted < started || started < ended) {
-    refuse(message, "asked", 'at least "granted", "started" and "ended", in this order');
-  }
   return { op: "permits-used", run: checkName(message, "run"), asked, granted, started, ended };
 }

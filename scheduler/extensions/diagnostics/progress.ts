@@ -5,7 +5,7 @@
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
-import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
+import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";

@@ -15,7 +15,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import type { CoordinationMessage } from "../../../protocol/messages/requests/coordination.ts";
 import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
+import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";

@@ -10,9 +10,9 @@ import type {
   JobRun,
   JobState,
   JobSummary,
+  StepRows,
   StepTotals,
 } from "../../../protocol/messages/monitoring/jobs.ts";
-import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 
 /** Maximum number of functions that a job counts separately. */

@@ -2,7 +2,7 @@
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
-import type { StepRows } from "../../../protocol/messages/streams/running_tasks.ts";
+import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Job, JobOrigin } from "./job.ts";
 import type { ErrorPayload } from "./task_details.ts";

@@ -23,6 +23,19 @@ async function programs(client: Client): Promise<void> {
 
   has<Bag<Record<string, string>>>()(readCsv(client.with({ retries: 1 }), "a.csv", { delimiter: ";" }));
   has<Bag<{ at: Date | null }>>()(readParquet(client, ["a", "b"], { columns: { at: "date?" } }));
+  const cities = sales.map(({ city }) => Promise.resolve(city), {
+    concurrency: 2,
+    onFailedRow: ({ row }) => has<{ city: string; amount: number }>()(row),
+  });
+  has<Bag<number>>()(
+    cities.mapBatches((all) => Promise.resolve(all.map(({ length }) => length)), { size: 2 }),
+  );
+  has<Bag<string>>()(cities.sortBy((city) => [city.length, city]).concat(cities));
+  has<Bag<string | number | boolean>>()(cities.concat(from(client, [1]), from(client, [true])));
+  // @ts-expect-error: objects have no order
+  sales.sortBy((row) => row);
+  // @ts-expect-error: a batch needs its size
+  sales.mapBatches((rows) => rows, {});
   has<Bag<unknown>>()(readNdjson(client, "a.ndjson"));
   // @ts-expect-error: there is no such column
   sales.map((row) => row.town);

@@ -207,6 +207,10 @@ function ownMessages(): unknown[] {
     [{ op: "reschedule", key: "inc-1", run_id: 1, skipped: [0], ...stimulus }],
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
     [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
+    [
+      { op: "rows-counted", key: "inc-1", run: "a", seconds: 1, steps: [{ name: "f", done: 2, failed: 1 }] },
+      { op: "permits-used", key: "inc-1", run: "a", asked: 4, granted: 3, started: 2, ended: 1 },
+    ],
     [{
       op: "task-output",
       program: "Client-fuzz",
@@ -253,6 +257,7 @@ function ownMessages(): unknown[] {
       op: "free-functions",
       functions: [HASHES[0]],
     }, { op: "tell-console", wanted: true }],
+    [{ op: "permits-granted", key: "inc-1", run: "a", granted: 2 }],
     [{ op: "keep-results", results: [["inc-0", new Uint8Array([1])]], ...stimulus }],
     [{ op: "free-keys", keys: ["inc-1"], ...stimulus }, {
       op: "remove-replicas",

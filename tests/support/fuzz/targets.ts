@@ -152,6 +152,7 @@ export class Targets {
       case "program-left":
       case "end-job-program":
       case "tell-console":
+      case "permits-granted":
       case "trust-changed":
       case "open-tunnel":
       case "still-held":

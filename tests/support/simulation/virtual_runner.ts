@@ -261,6 +261,7 @@ export class VirtualRunner implements RunnerHandle {
   }
 
   countStops(): void {}
+  grantPermits(): void {}
   disconnect(): void {}
   forget(): void {}
   collectGarbage(): void {}

@@ -138,8 +138,8 @@ export class Slots {
   }
 
   /**
-   * Calls `act` with the stop checks disarmed, so that a closing thread can run its modules' exit listeners. A
-   * further request to close stops those too.
+   * Calls `act` with the stop checks disarmed, so that a closing thread can run its modules' exit listeners.
+   * A further request to close stops those too.
    */
   withoutStops(act: () => void): void {
     const [runner, count] = [Atomics.exchange(this.stops, 0, NOBODY), Atomics.exchange(this.stops, 1, 0)];

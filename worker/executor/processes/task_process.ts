@@ -188,7 +188,9 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     return { isReceiving, usage: this.usage };
   }
 
-  /** Kills the process at once, unless it may have spans to export, or is idle and may have exit listeners. */
+  /**
+   * Kills the process at once, unless it may have spans to export, or is idle and may have exit listeners.
+   */
   close(): void {
     const mayCleanUp = isRegistered() || (this.tenancy.isUsed && this.runner.tasks.size === 0);
     if (!mayCleanUp || this.#isEnded || !this.runner.isReady) return this.terminate();

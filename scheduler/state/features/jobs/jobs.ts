@@ -3,12 +3,8 @@
  * program has ended and none of them is pending (`docs/jobs.md`).
  */
 
-import type { JobState } from "../../../../protocol/messages/monitoring/jobs.ts";
-import type {
-  KeyedReport,
-  RowsCounted,
-  StepRows,
-} from "../../../../protocol/messages/streams/running_tasks.ts";
+import type { JobState, StepRows } from "../../../../protocol/messages/monitoring/jobs.ts";
+import type { KeyedReport, RowsCounted } from "../../../../protocol/messages/streams/running_tasks.ts";
 import type { ClientId, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { isTaskClient, type ProgramId, programOf } from "../../../../protocol/messages/types/programs.ts";
 import type { ClientState } from "../../model/client_state.ts";

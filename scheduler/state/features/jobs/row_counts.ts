@@ -1,7 +1,7 @@
 /** Counts the rows that the steps of Bags report, by task and by job. */
 
-import type { RowsCounted, StepRows } from "../../../../protocol/messages/streams/running_tasks.ts";
-import { STEPS_MAX } from "../../../../protocol/messages/streams/running_tasks.ts";
+import type { StepRows } from "../../../../protocol/messages/monitoring/jobs.ts";
+import { type RowsCounted, STEPS_MAX } from "../../../../protocol/messages/streams/running_tasks.ts";
 import { shortened } from "../../../../internal/shortened.ts";
 import { type Job, NAME_MAX } from "../../model/job.ts";
 import type { TaskState } from "../../model/task_state.ts";

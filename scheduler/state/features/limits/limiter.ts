@@ -162,7 +162,9 @@ export class Limiter {
     if (--use.tasks === 0) this.#specs.delete(numbers);
   }
 
-  /** Gives a permit to the waiting task or borrower with the highest priority, if there is room. Returns it. */
+  /**
+   * Gives a permit to the waiting task or borrower with the highest priority, if there is room. Returns it.
+   */
   grant(now: number): TaskState | Loan | undefined {
     if (!this.hasDemand || this.opensAt > now) return undefined;
     this.#nextAt = Math.max(this.#nextAt, now - CATCH_UP_SECONDS) + this.#gap;

@@ -45,8 +45,8 @@ export class Loan {
   /** Takes over the counts of a report. The task knows of more permits if an earlier scheduler lent them. */
   update({ asked, granted, started, ended }: PermitsUsed): void {
     this.granted = Math.max(this.granted, granted);
-    this.asked = Math.min(Math.max(this.asked, asked), this.granted + WAITING_MAX);
-    this.started = Math.max(this.started, started);
-    this.ended = Math.max(this.ended, ended);
+    this.asked = Math.min(Math.max(this.asked, asked, this.granted), this.granted + WAITING_MAX);
+    this.started = Math.min(Math.max(this.started, started), this.granted);
+    this.ended = Math.min(Math.max(this.ended, ended), this.started);
   }
 }
