@@ -8,6 +8,7 @@ import {
   checkCount,
   checkKey,
   checkName,
+  isInteger,
   isName,
   isRecord,
   type Key,
@@ -99,8 +100,9 @@ function rowsIn(message: RawMessage): RowsCounted {
     run: checkName(message, "run"),
     seconds,
     steps: steps.map((step: unknown) => {
-      if (!isRecord(step) || !isName(step["name"])) refuse(message, "steps", "a list of named steps");
-      return { name: step["name"], done: checkCount(step, "done"), failed: checkCount(step, "failed") };
+      const { name, done, failed } = isRecord(step) ? step : {} as Record<string, unknown>;
+      if (!isName(name) || !isCount(done) || !isCount(failed)) refuse(message, "steps", "a list of steps");
+      return { name, done, failed };
     }),
   };
 }
@@ -109,4 +111,8 @@ function permitsIn(message: RawMessage): PermitsUsed {
   const [asked, granted] = [checkCount(message, "asked"), checkCount(message, "granted")];
   const [started, ended] = [checkCount(message, "started"), checkCount(message, "ended")];
   return { op: "permits-used", run: checkName(message, "run"), asked, granted, started, ended };
+}
+
+function isCount(value: unknown): value is number {
+  return isInteger(value) && value >= 0;
 }
