@@ -37,9 +37,10 @@ export interface ByteStream {
    * Returns the next bytes, at least one; `null` once the peer has closed its side. Calls must not overlap.
    *
    * The chunk belongs to the stream, and is valid only until the next `read`; copy it to keep it longer.
+   * Its memory is reused for other connections, whose bytes the rest of `chunk.buffer` may hold.
    *
    * @param room Optional destination buffer. To save a copy, a stream may read into it and return a prefix of
-   * it.
+   * it. Until the next call, the stream may write further bytes after that prefix.
    *
    * @throws {Error} If the connection broke, or was aborted or closed by this side.
    */

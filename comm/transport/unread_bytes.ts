@@ -1,7 +1,7 @@
 /**
- * Holds the bytes that a channel has received until they are read. Bulk data goes into blocks that are
- * reused: fresh memory for each piece would wait for the garbage collector, and add tens of MiB to a process
- * that only forwards it.
+ * Holds the bytes that a channel or a TLS socket has received until they are read. Bulk data goes into blocks
+ * that all connections of a thread reuse: fresh memory for each piece would wait for the garbage collector,
+ * and add tens of MiB to a process that only forwards it.
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";
