@@ -7,7 +7,8 @@ import { Client, currentTask } from "../../mod.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
-import { runToEnd, TestProcess } from "../support/processes.ts";
+import { LogWatch } from "../support/logs.ts";
+import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
 import { CountingServer } from "../support/servers/counting_server.ts";
 
 const range = (length: number) => Array.from({ length }, (_, i) => i);
@@ -121,4 +122,30 @@ Deno.test("Ctrl-C after half of 10,000 calls repeats at most a tenth, also with 
   assertEquals(stdout.trim(), "10000 rows in order, in 157 batches", stderr);
   assert(server.calls.length <= 11_000, `${server.calls.length} calls`);
   assertEquals(server.mostAtOnce <= 100, true);
+});
+
+Deno.test("A killed program's open slices get no more permits, so another program gets them", async () => {
+  await using cluster = await startCluster({ protocol: "tcp" });
+  const killed = Promise.withResolvers<void>();
+  await using server = new CountingServer({ holds: () => killed.promise });
+  using log = new LogWatch();
+  const module = (name: string) => JSON.stringify(new URL(`../../${name}`, import.meta.url).href);
+  await using first = new TestProcess({
+    command: programCommand(
+      `import { from } from ${module("bag.ts")};
+      import { Client } from ${module("mod.ts")};
+      const client = await Client.connect("${cluster.scheduler.address}");
+      await from(client, Array(300).keys(), { partitions: 1 })
+        .map(async (x) => await (await fetch("${server.url}/" + x)).text(), { concurrency: 2, limitName: "api" })
+        .count();`,
+      "-A",
+    ),
+  });
+  await server.until(() => server.open.size === 2);
+  first.kill("SIGKILL");
+  await log.line(/no more of its tasks start/);
+  killed.resolve();
+  const rows = from(cluster.client, [1000, 1001, 1002]).map(doubling(server), { concurrency: 2, limitName: "api" });
+  assertEquals(await rows.toArray(), [2000, 2002, 2004]);
+  assertEquals(server.calls.length, 5);
 });
