@@ -291,7 +291,7 @@ export class Bag<out T> implements AsyncIterable<T> {
 
   /**
    * Sorts the rows by their keys. Rows with equal keys keep their order, also with `descending`. The Bag may
-   * be larger than memory. Keys of different types, such as numbers and strings, fail the job with a
+   * be larger than memory. Keys that can't be compared, such as numbers and strings, fail the job with a
    * `TypeError`.
    */
   sortBy(key: (row: T) => SortKey, options: SortOptions = {}): Bag<T> {

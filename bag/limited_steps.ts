@@ -11,12 +11,11 @@ import { sessionOf, withoutOptions } from "../client/submitter.ts";
 import type { Job } from "../collection/job.ts";
 import type { Piece } from "../collection/tasks/contract.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { shortened } from "../internal/shortened.ts";
 import { sum } from "../internal/sum.ts";
 import { CALL_LIMIT, type TaskLimit } from "../protocol/messages/types/task_limit.ts";
 import { sliced } from "./slices.ts";
 import { namedPass, onDemand, type Stage, stageOf, withStep } from "./stages.ts";
-import type { PlannedStep } from "./step_options.ts";
+import type { PlannedStep, StepLimit } from "./step_options.ts";
 
 /** Calls that an open slice has running on average, if a few of them take much longer than most. */
 const CALLS_PER_SLICE = 5;
@@ -36,24 +35,24 @@ export async function withLimitedStep(
   job: Job,
   given: Stage,
   planned: PlannedStep,
-  limit: TaskLimit,
+  { limit, functionName, functionHash }: StepLimit,
 ): Promise<Stage> {
-  const { step: { kind, fn, size }, settings: { label } } = planned;
+  const { step: { kind, size }, settings: { label } } = planned;
   checkLimit(job, `Bag.${kind}`, limit);
   const slices = await sliced(job, given, size);
   const calls = sum(slices.counts ?? [], ({ rows }) => Math.ceil(rows / (size ?? 1))) /
     slices.partitions.length;
   const slicesAtOnce = openSlices(limit, calls);
   const stage = withStep(slices, planned);
-  const name = `${kind}_${fn.name.replace(/\W/g, "_").slice(0, 50) || "lambda"}`;
-  // The task that takes a slice of `map` checks its own result, as it would if it ran the step itself.
-  const end = { kind: "piece", isCheckedLater: kind === "map" } as const;
+  const name = `${kind}_${functionName.slice(0, 50)}`;
+  // The task that takes a slice checks its own result, as it would if it ran the step itself.
+  const end = { kind: "piece", isCheckedLater: true } as const;
   const pass = namedPass<Piece>(
     job,
     stage,
     { name, label, title: label },
     end,
-    taskOptions(job, label, limit, slicesAtOnce),
+    taskOptions(job, `${name} ${functionHash}`, limit, slicesAtOnce),
   );
   const partitions = stage.partitions.map((partition, index) => ({
     pieces: [onDemand(pass(partition, index))],
@@ -88,7 +87,8 @@ function openSlices({ rate, concurrency }: TaskLimit, calls: number): number {
   return Math.min(SPARE_SLICES + Math.ceil(atOnce / perSlice), OPEN_SLICES_MAX);
 }
 
-function taskOptions(job: Job, label: string, limit: TaskLimit, slicesAtOnce: number): TaskOptions {
+/** @param fn Identifies the step's function. */
+function taskOptions(job: Job, fn: string, limit: TaskLimit, slicesAtOnce: number): TaskOptions {
   const { rate, concurrency } = job.passOptions;
   const annotations = {
     ...withoutOptions(job.submitter, ["annotations"])[1].annotations,
@@ -98,7 +98,7 @@ function taskOptions(job: Job, label: string, limit: TaskLimit, slicesAtOnce: nu
     return { annotations, concurrency: Math.min(concurrency ?? Infinity, slicesAtOnce) };
   }
   // The same step in the client's next job gets the same name, so the rate also holds from job to job.
-  const step = JSON.stringify([sessionOf(job.submitter).scheduler.clientId, label, limit]);
+  const step = JSON.stringify([sessionOf(job.submitter).scheduler.clientId, fn, limit]);
   const id = createHash("sha256").update(step).digest("hex").slice(0, 16);
-  return { annotations, concurrency: slicesAtOnce, limitName: `slices of ${shortened(label, 100)} ${id}` };
+  return { annotations, concurrency: slicesAtOnce, limitName: `slices ${id}` };
 }

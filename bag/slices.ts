@@ -5,7 +5,7 @@
  */
 
 import type { Job } from "../collection/job.ts";
-import { type LaterPiece, MOVING, piecePicker } from "../collection/shuffle.ts";
+import { boundsOf, BRANCHES_MAX, type LaterPiece, MOVING, piecePicker } from "../collection/shuffle.ts";
 import type { Piece } from "../collection/tasks/contract.ts";
 import { sum } from "../internal/sum.ts";
 import { type Count, inBlocks, onDemand, passes, piecesOf, type Stage, stageOf } from "./stages.ts";
@@ -20,6 +20,8 @@ const SLICES_MAX = 1000;
 /** A partition whose rows are ready, and their number. */
 interface Counted extends Count {
   readonly pieces: readonly LaterPiece[];
+  /** If it lacks failed rows, which the job has reported: a hash of the rows that it has. */
+  readonly digest?: string | undefined;
 }
 
 /**
@@ -32,6 +34,7 @@ export async function sliced(job: Job, stage: Stage, batchSize: number | undefin
   const parts = await counted(job, stage, batchSize !== undefined);
   const cut = cutter();
   if (batchSize === undefined) {
+    if (stage.slicesAtOnce !== undefined && stage.counts !== undefined) return stageFrom(stage, parts);
     return stageFrom(
       stage,
       parts.flatMap((part) => cut([part], sliceRowsOf(part))),
@@ -63,7 +66,9 @@ async function counted(job: Job, stage: Stage, needsExact: boolean): Promise<Cou
   const pieces = job.submit(passes<Piece>(job, await inBlocks(job, stage), "slices", { kind: "piece" }));
   const count = taskFunction("countRows", { name: "countRows", shared: undefined, options: MOVING });
   const found = await job.run(pieces.map((piece) => count(piece)), true);
-  return pieces.map((piece, i) => ({ ...found[i] as Count, pieces: [piece] }));
+  const parts = found.map((output, i) => ({ ...job.valueOf(output), pieces: pieces.slice(i, i + 1) }));
+  await job.failedRows.report();
+  return parts;
 }
 
 function sliceRowsOf({ rows, bytes }: Count): number {
@@ -79,6 +84,17 @@ function roundedUp(rows: number, unit: number): number {
 function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
   const slice = taskFunction("slice", { name: "slice", shared: undefined, options: MOVING });
   const pick = piecePicker("slice");
+  /** Each task that picks a piece may copy all of them, so many pieces are cut in rounds. */
+  const cutAt = (pieces: readonly LaterPiece[], cuts: readonly number[], digest?: string): LaterPiece[][] => {
+    if (cuts.length === 0 && digest === undefined) return [[...pieces]];
+    const bounds = boundsOf(0, cuts.length + 1, Math.min(cuts.length + 1, BRANCHES_MAX));
+    const own = bounds.slice(1, -1).map((bound) => cuts[bound - 1] as number);
+    const all = onDemand(slice({ pieces, cuts: own, ...digest !== undefined && { digest } }));
+    return bounds.slice(1).flatMap((end, i) => {
+      const inner = cuts.slice(bounds[i], end - 1).map((cut) => cut - (own[i - 1] ?? 0));
+      return cutAt([onDemand(pick(all, i))], inner);
+    });
+  };
   return (parts, size) => {
     const slices = [{ pieces: [] as LaterPiece[], rows: 0, bytes: 0 }];
     const add = (pieces: readonly LaterPiece[], rows: number) => {
@@ -87,14 +103,10 @@ function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
       for (const piece of pieces) last.pieces.push(piece);
       last.rows += rows;
     };
-    for (const { pieces, rows } of parts) {
+    for (const { pieces, rows, digest } of parts) {
       const cuts: number[] = [];
       for (let cut = size - (slices.at(-1)?.rows ?? 0) % size; cut < rows; cut += size) cuts.push(cut);
-      if (cuts.length === 0) add(pieces, rows);
-      else {
-        const all = onDemand(slice({ pieces, cuts }));
-        [...cuts, rows].forEach((end, i) => add([onDemand(pick(all, i))], end - (cuts[i - 1] ?? 0)));
-      }
+      cutAt(pieces, cuts, digest).forEach((own, i) => add(own, (cuts[i] ?? rows) - (cuts[i - 1] ?? 0)));
     }
     return slices;
   };

@@ -67,7 +67,7 @@ export interface Stage {
 const SHUFFLE_BYTES = 1024 * 1024;
 const SHUFFLE_WIDTH_MIN = 8;
 /** Number of slices that are worth a file, or a partition of a shuffle. */
-export const SLICES_PER_PARTITION = 32;
+const SLICES_PER_PARTITION = 32;
 
 const tasksOnDemand = new WeakSet<Delayed<unknown>>();
 
@@ -93,12 +93,16 @@ export function stageOf(
 
 /** Returns `stage` with one more step. */
 export function withStep(stage: Stage, pending: PendingStep): Stage {
-  const { kind } = pending.step;
+  const { step: { kind }, settings, onFailedRow } = pending;
+  // A large partition with failed rows is counted again, so that its slices can be cached
+  // (`tasks/slicing.ts`).
+  const isSliced = stage.slicesAtOnce !== undefined || settings.isLimited;
+  const keepsCounts = (kind === "map" || kind === "filter") && (onFailedRow === undefined || isSliced);
   return {
     ...stage,
     steps: [...stage.steps, pending],
     size: kind === "filter" ? stage.size : undefined,
-    counts: kind === "map" || kind === "filter" ? stage.counts : undefined,
+    counts: keepsCounts ? stage.counts : undefined,
     mayHaveFewer: stage.mayHaveFewer || kind === "filter",
   };
 }
@@ -221,6 +225,13 @@ export function piecesOf(job: Job, stage: Stage, name: string): (readonly LaterP
   return passes<Piece>(job, stage, name, { kind: "piece" }).map((piece) => [onDemand(piece)]);
 }
 
+/** Like {@linkcode piecesOf}, but consecutive slices form one partition. */
+export function piecesInPartitions(job: Job, stage: Stage, name: string): (readonly LaterPiece[])[] {
+  const all = piecesOf(job, stage, name);
+  if (stage.slicesAtOnce === undefined) return all;
+  return runsOf(all, Math.ceil(all.length / SLICES_PER_PARTITION)).map((run) => run.flat());
+}
+
 /** Returns a stage with the same rows, for several uses. They run none of the user's functions again. */
 export async function shared(job: Job, stage: Stage): Promise<Stage> {
   const { counts, mayHaveFewer, slicesAtOnce } = stage;
@@ -242,19 +253,21 @@ export async function shared(job: Job, stage: Stage): Promise<Stage> {
 
 /** Returns a stage with the partitions of all `stages`, in order. */
 export async function concatenated(job: Job, stages: readonly Stage[]): Promise<Stage> {
+  const atOnce = stages.flatMap(({ slicesAtOnce }) => slicesAtOnce ?? []);
+  const areSliced = atOnce.length === stages.length;
   const partitions: (readonly Partition<LaterPiece>[])[] = [];
   for (const stage of stages) {
     // The next pass is as pure as the first Bag, so it must not read the files of one that is not.
-    if (isPlain(stage) && stage.isPure === stages[0]?.isPure) partitions.push(stage.partitions);
+    const isAsItIs = isPlain(stage) && stage.slicesAtOnce === undefined && stage.isPure === stages[0]?.isPure;
+    if (isAsItIs) partitions.push(stage.partitions);
     else {
-      const pieces = passes<Piece>(job, await inBlocks(job, stage), "concat", { kind: "piece" });
-      partitions.push(pieces.map((piece) => ({ pieces: [onDemand(piece)] })));
+      const all = (areSliced ? piecesOf : piecesInPartitions)(job, await inBlocks(job, stage), "concat");
+      partitions.push(all.map((pieces) => ({ pieces })));
     }
   }
-  const atOnce = stages.flatMap(({ slicesAtOnce }) => slicesAtOnce ?? []);
   return {
     ...stageOf("concat", partitions.flat()),
-    slicesAtOnce: atOnce.length === stages.length ? Math.max(...atOnce) : undefined,
+    slicesAtOnce: areSliced ? Math.max(...atOnce) : undefined,
   };
 }
 

@@ -1,9 +1,11 @@
 /** The options of a Bag's steps: their public types, and what a step keeps of them. */
 
-import { type AnyFunction, labelOfValue } from "../client/functions/function_source.ts";
+import { NAMELESS } from "../client/functions/function_labels.ts";
+import { type AnyFunction, labelOfValue, ownBody } from "../client/functions/function_source.ts";
 import { checkLimit, LIMIT_OPTIONS, limitOf } from "../client/options/limit_options.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "../client/options/retry_policy.ts";
 import { RUN_TIMEOUT } from "../client/options/task_options.ts";
+import { closure } from "../client/submit/closure.ts";
 import type { FailedRow, FailedRowHandler } from "../collection/failed_rows.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
@@ -53,11 +55,18 @@ export interface BatchOptions<T = unknown> extends StepOptions<T> {
   size: number;
 }
 
+/** The limit of a step, and the function that it belongs to, with the values of its outer variables. */
+export interface StepLimit {
+  readonly limit: TaskLimit;
+  readonly functionName: string;
+  readonly functionHash: string;
+}
+
 /** A step, with what only the client needs to know about it. */
 export interface PlannedStep {
   readonly step: FunctionStep;
   readonly settings: StepSettings;
-  readonly limit: TaskLimit | undefined;
+  readonly limit: StepLimit | undefined;
   readonly onFailedRow: FailedRowHandler | undefined;
 }
 
@@ -97,5 +106,9 @@ export function plannedStep(
     ...timeout < Infinity && { timeout },
   };
   const step = { kind, fn: fn as FunctionStep["fn"], ...size !== undefined && { size } };
-  return { step, settings, limit, onFailedRow };
+  if (limit === undefined) return { step, settings, limit, onFailedRow };
+  const functionName = /^\w+$/.test(settings.label) ? settings.label : NAMELESS; // not a file and line
+  // Hashed as a value, because a task's own function could not be a generator.
+  const functionHash = ownBody(closure({ fn }, () => fn), plannedStep).hash;
+  return { step, settings, limit: { limit, functionName, functionHash }, onFailedRow };
 }

@@ -3,10 +3,9 @@
 import type { Delayed } from "../client/graph/delayed.ts";
 import type { Job } from "../collection/job.ts";
 import { IMPURE, type PartWriter } from "../collection/output.ts";
-import { runsOf } from "../collection/shuffle.ts";
 import type { Output } from "../collection/tasks/contract.ts";
 import type { Destination, Part } from "../formats/common/format.ts";
-import { passes, piecesOf, SLICES_PER_PARTITION, type Stage } from "./stages.ts";
+import { passes, piecesInPartitions, type Stage } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 
 /** Returns the writer of a stage's rows. */
@@ -24,11 +23,10 @@ export function writerOf(job: Job, stage: Stage): PartWriter {
  */
 function writeTasks(job: Job, stage: Stage, destination: Destination): Delayed<Output<Part>>[] {
   const end = { kind: "write", destination } as const;
-  const isSliced = stage.slicesAtOnce !== undefined;
-  if (!job.isCached && !isSliced) return passes(job, stage, "write", end, IMPURE);
-  const all = piecesOf(job, stage, "rows");
-  const parts = runsOf(all, isSliced ? Math.ceil(all.length / SLICES_PER_PARTITION) : all.length);
+  if (!job.isCached && stage.slicesAtOnce === undefined) return passes(job, stage, "write", end, IMPURE);
   const shared = { start: { kind: "rows" }, steps: [], end } as const;
   const write = taskFunction("runPass", { name: "write", shared, settings: { steps: [] }, options: IMPURE });
-  return parts.map((part, index) => write({ pieces: part.flat(), index }) as Delayed<Output<Part>>);
+  return piecesInPartitions(job, stage, "rows").map((pieces, index) =>
+    write({ pieces, index }) as Delayed<Output<Part>>
+  );
 }

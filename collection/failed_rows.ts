@@ -47,6 +47,11 @@ export class FailedRows {
     return this.#handlers.size > 0;
   }
 
+  /** Number of the failed rows so far. */
+  get count(): number {
+    return this.#seen.size;
+  }
+
   /** Returns the id under which tasks report to `handler`. It is random, so no other job shares those. */
   expect(handler: FailedRowHandler): string {
     const id = crypto.randomUUID();
@@ -87,13 +92,13 @@ export class FailedRows {
 
   /** A task does not know how many lines precede its block. They are counted only for blocks that fail. */
   async #inWholeFile(place: Place): Promise<Place> {
-    const [{ path, unit, offset }, line] = place;
-    if (unit !== "line" || offset === undefined) return place;
-    const id = `${offset} ${path}`;
+    const [{ offset, ...origin }, line] = place;
+    if (origin.unit !== "line" || offset === undefined) return place;
+    const id = `${offset} ${origin.path}`;
     if (!this.#linesBefore.has(id)) this.#linesBefore.set(id, this.#countLines(place[0], offset));
     // If the file can no longer be read, the place in the block must do.
     return await (this.#linesBefore.get(id) as Promise<number>)
-      .then((before): Place => [{ path, unit }, before + line], () => place);
+      .then((before): Place => [origin, before + line], () => place);
   }
 
   async #countLines({ path }: Origin, offset: number): Promise<number> {

@@ -4,7 +4,7 @@
  */
 
 import type { Delayed } from "../client/graph/delayed.ts";
-import { wrongArgument } from "../internal/errors.ts";
+import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";
 import type { ColumnValues, Destination, Part, Sink } from "../formats/common/format.ts";
@@ -52,6 +52,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
         writer.merge(destination, parts.flatMap(({ files }) => files.map(({ path }) => path))),
       ]);
     }
+    if (job.failedRows.count > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
     checkNames(sink, parts);
     await unifyTypes(job, destination, parts);
     const files = parts.flatMap((part) => part.files);
@@ -74,6 +75,14 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     await job.explainFailure().finally(() => job.cleanUp(discard(undefined)));
     throw error;
   }
+}
+
+function allFailed({ failedRows: { count } }: Job, { path }: Sink): Error {
+  return new DistributedError(
+    "ALL_ROWS_FAILED",
+    `Cannot write ${displayUrl(path)}: no row is left after ${count} failed, so any earlier output stays. ` +
+      "onFailedRow has got their errors",
+  );
 }
 
 function checkNames({ path }: Sink, parts: readonly Part[]): void {

@@ -1,18 +1,19 @@
 /** The steps whose calls go through a `Caller`: `mapBatches`, and any step with options. */
 
 import { checkTask } from "../../collection/tasks/checks.ts";
-import { inBatches, toBytes } from "../../collection/tasks/pieces.ts";
-import { located, locatorOf, type Place } from "../../formats/common/row_places.ts";
-import { fnv1a } from "../../internal/hash.ts";
-import { pickleError } from "../../protocol/values/errors/remote_error.ts";
+import { inBatches } from "../../collection/tasks/pieces.ts";
+import { batchPlace, located, locatorOf, type Place } from "../../formats/common/row_places.ts";
+import { wrongArgument } from "../../internal/errors.ts";
+import { errorInfo, pickleError } from "../../protocol/values/errors/remote_error.ts";
 import { currentTask } from "../../worker/executor/current_task.ts";
 import { cleanStack } from "../../worker/executor/guest/functions/stack_positions.ts";
 import { Caller, type Outcome } from "./calls.ts";
+import { hashOf } from "./keys.ts";
 import type { Batches, FunctionStep, StepSettings } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { checkRows } from "./returned_rows.ts";
 import type { RowCounter } from "./row_counter.ts";
-import { blameRow } from "./row_errors.ts";
+import { blameRow, bytesOf } from "./row_errors.ts";
 
 /** The rows of one call: a batch, or a single row. */
 interface Call {
@@ -48,7 +49,7 @@ export async function* calledStep(
     if (outcome.isDone) rows.add(call.rows.length);
     else rows.addFailed(call.rows.length);
     if (outcome.isDone || handler !== undefined) return outcome;
-    throw blameRow(outcome.error, { label, input: outcome.input, isBatch, place: call.places[0] });
+    throw blameRow(outcome.error, { label, input: outcome.input, place: placeOf(call) });
   };
 
   const groups = callsIn(batches, step.size ?? 1);
@@ -117,13 +118,17 @@ function rowsOf(
     if (!outcome.isDone) {
       return noteFailure(call, isBatch ? outcome.input as unknown[] : [outcome.input], outcome.error, host);
     }
-    const isRowByRow = outcome.value.length === call.rows.length;
-    outcome.value.forEach((row, j) => {
+    const place = placeOf(call);
+    for (const row of outcome.value) {
       rows.push(row);
-      places.push(call.places[isRowByRow ? j : 0]);
-    });
+      places.push(place);
+    }
   });
   return located(rows, (index) => places[index]);
+}
+
+function placeOf({ places: [first], rows }: Call): Place | undefined {
+  return first === undefined || rows.length === 1 ? first : batchPlace(first);
 }
 
 function noteFailure(call: Call, rows: readonly unknown[], thrown: unknown, host: StepHost): void {
@@ -135,9 +140,17 @@ function noteFailure(call: Call, rows: readonly unknown[], thrown: unknown, host
       handler,
       key,
       error,
-      row: toBytes(row, "failed row"),
+      row: bytesOf(row) ?? refuseRow(thrown, host.settings.label, call.places[i]),
       place: call.places[i],
     }] as const
   );
-  host.context.note({ failures: Object.fromEntries(failures), omissions: fnv1a(id) });
+  host.context.note({ failures: Object.fromEntries(failures), omissions: hashOf(id) });
+}
+
+function refuseRow(cause: unknown, label: string, place: Place | undefined): never {
+  const error = wrongArgument(
+    `A row has failed, and onFailedRow can't get it because it can't be serialized. Register its class, or use ` +
+      `plain data. Its error is: ${errorInfo(cause).message}`,
+  );
+  throw blameRow(Object.assign(error, { cause }), { label, input: undefined, place });
 }

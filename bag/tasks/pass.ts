@@ -86,7 +86,7 @@ export type End =
   | Aggregate // an Output
   | { readonly kind: "rows"; readonly limit: number } // an Output of an array
   | { readonly kind: "write"; readonly destination: Destination } // an Output of a Part
-  | { readonly kind: "piece"; readonly isCheckedLater?: boolean } // a Piece
+  | { readonly kind: "piece"; readonly isCheckedLater?: true } // a Piece
   | { readonly kind: "run"; readonly key: UserFunction; readonly sign: number; readonly samples: number }
   | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
   | Keying & { readonly kind: "table" } // a Piece with keys

@@ -24,9 +24,12 @@ export class PassContext {
   readonly failures: Record<string, Failures[string]> = {};
   readonly input: PassInput;
   #omissions: number | undefined = undefined;
+  readonly #keepsFailures: boolean;
 
-  constructor(input: PassInput = {}) {
+  /** @param keepsFailures Whether the result passes on that its input lacks failed rows. */
+  constructor(input: PassInput = {}, keepsFailures = true) {
     this.input = input;
+    this.#keepsFailures = keepsFailures;
   }
 
   /** A checksum of the failed rows that the result may lack; undefined if it is complete. */
@@ -50,6 +53,7 @@ export class PassContext {
   /** Adds notes to those of the result. */
   note({ skipped, failures, omissions }: Notes): void {
     Object.assign(this.skipped, skipped);
+    if (!this.#keepsFailures) return;
     Object.assign(this.failures, failures);
     if (omissions !== undefined) this.#omissions = ((this.#omissions ?? 0) + omissions) | 0;
   }

@@ -12,30 +12,35 @@ export interface FailedCall {
   readonly label: string;
   /** The row, or the batch. */
   readonly input: unknown;
-  readonly isBatch?: boolean;
-  /** Place of the row, or of the first row of the batch. */
   readonly place: Place | undefined;
 }
 
-/** The messages that errors had at first. One error may fail many tasks, as that of a cached promise does. */
-const messages = new WeakMap<Error, string>();
-
 /**
- * Returns the error with the function and the row's place in its message, and the row in a field of bytes,
- * which no log shows. It keeps its class and its other fields.
+ * Returns a copy of an error with the function and the row's place in its message, and the row in a field of
+ * bytes, which no log shows. The original stays as it is: a cached promise may reject with it again.
  */
-export function blameRow(thrown: unknown, { label, input, isBatch, place }: FailedCall): unknown {
+export function blameRow(thrown: unknown, { label, input, place }: FailedCall): unknown {
   if (isReschedule(thrown)) return thrown;
-  const error = thrown instanceof Error && Object.isExtensible(thrown) ? thrown : errorLike(thrown);
-  const before = String(error.message);
-  const own = messages.get(error) ?? before;
-  messages.set(error, own);
-  const where = place === undefined ? "" : `, ${isBatch ? "for the batch from" : "at"} ${placeText(place)}`;
-  const message = `${own} (in ${label}${where})`;
-  const stack = String(error.stack).replace(/^[^]*?(?=\n {4}at |$)/, () => `${error.name}: ${message}`);
-  const fields = { message, stack, [ROW_FIELDS.row]: bytesOf(input), [ROW_FIELDS.place]: place };
-  for (const [name, value] of Object.entries(fields)) {
-    Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
+  const { name, message: own, stack: frames = "", fields } = errorInfo(thrown);
+  const message = `${own} (in ${label}${place === undefined ? "" : `, at ${placeText(place)}`})`;
+  const stack = frames.replace(/^[^]*?(?=\n {4}at |$)/, () => `${name}: ${message}`);
+  const error = new Error();
+  if (thrown instanceof Error) Object.setPrototypeOf(error, Object.getPrototypeOf(thrown));
+  // `fields` has those that are getters of a platform's class, and the rest has `cause` and `errors`.
+  const rest = thrown instanceof Error ? Object.entries(Object.getOwnPropertyDescriptors(thrown)) : [];
+  const all = {
+    ...fields,
+    ...Object.fromEntries(
+      rest.filter(([, field]) => "value" in field).map(([key, { value }]) => [key, value]),
+    ),
+    name,
+    message,
+    stack,
+    [ROW_FIELDS.row]: bytesOf(input),
+    [ROW_FIELDS.place]: place,
+  };
+  for (const [key, value] of Object.entries(all)) {
+    Object.defineProperty(error, key, { value, configurable: true, writable: true });
   }
   return error;
 }
@@ -47,12 +52,4 @@ export function bytesOf(value: unknown): Uint8Array | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Returns an error that the client receives as it would receive `thrown`. */
-function errorLike(thrown: unknown): Error {
-  const { name, message, stack = "", fields } = errorInfo(thrown);
-  const error = Object.assign(new Error(message), fields, { stack });
-  if (thrown instanceof Error) Object.setPrototypeOf(error, Object.getPrototypeOf(thrown));
-  return Object.defineProperty(error, "name", { value: name, configurable: true, writable: true });
 }

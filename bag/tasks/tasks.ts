@@ -5,17 +5,16 @@
  */
 
 import { checked } from "../../collection/tasks/checks.ts";
-import type { Piece } from "../../collection/tasks/contract.ts";
 import type { Destination, Part } from "../../formats/common/format.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { endRows } from "./ends.ts";
 import type { Aggregate, Pass, PassInput, PassSettings } from "./pass.ts";
 import { type BagOutput, PassContext } from "./pass_context.ts";
 import { RowCounter } from "./row_counter.ts";
-import { slicesOf } from "./slicing.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
+export { countRows, slice } from "./slicing.ts";
 export { chooseCuts, divideRun } from "./sorting.ts";
 
 /** Runs a pass over one partition. */
@@ -35,18 +34,6 @@ export function merge(end: Aggregate, outputs: readonly BagOutput[]): BagOutput 
   const context = new PassContext();
   for (const output of outputs) context.note(output);
   return context.finish(context.output(mergeAggregates(end, outputs.map(({ value }) => value))));
-}
-
-/** Returns the size of a piece. */
-export function countRows(_: undefined, piece: Piece): { rows: number; bytes: number } {
-  const rows = new PassContext().read([piece]).reduce((count, { rows }) => count + rows.length, 0);
-  return { rows, bytes: piece.length };
-}
-
-/** Cuts the rows of some pieces after the given numbers of rows. */
-export function slice(_: undefined, input: { pieces: readonly Piece[]; cuts: readonly number[] }): Piece[] {
-  const context = new PassContext();
-  return slicesOf(context.read(input.pieces).map(({ rows }) => rows), input.cuts, context);
 }
 
 /** Writes the staged rows of all partitions as one file. */

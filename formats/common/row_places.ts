@@ -13,6 +13,8 @@ export interface Origin {
   readonly unit: "line" | "row" | "element" | "index";
   /** The byte of the content at which counting begins, if that is not the start of the file. */
   readonly offset?: number;
+  /** Set for rows that `mapBatches` has made. Their number is that of the first row of their batch. */
+  readonly isOfBatch?: true;
 }
 
 /** The place of a row. */
@@ -83,9 +85,16 @@ export function unpackPlaces({ origins, runs }: PackedPlaces): Locator {
   };
 }
 
+const batchOrigins = new WeakMap<Origin, Origin>();
+
+/** Returns the place of a batch, given that of its first row. */
+export function batchPlace([origin, number]: Place): Place {
+  if (!batchOrigins.has(origin)) batchOrigins.set(origin, { ...origin, isOfBatch: true });
+  return [batchOrigins.get(origin) as Origin, number];
+}
+
 /** Returns a text such as `docs/a.ndjson, line 7`. */
-export function placeText([{ path, unit, offset }, number]: Place): string {
-  return `${printable(path)}, ${unit} ${number}${
-    offset === undefined ? "" : ` counting from byte ${offset}`
-  }`;
+export function placeText([{ path, unit, offset, isOfBatch }, number]: Place): string {
+  const start = offset === undefined ? "" : ` counting from byte ${offset}`;
+  return `${isOfBatch ? "the batch from " : ""}${printable(path)}, ${unit} ${number}${start}`;
 }

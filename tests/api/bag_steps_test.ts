@@ -255,7 +255,7 @@ test("The error of a row names its function and place, and has the row without p
   const error = await assertRejects(
     () => thrown.count(),
     TaskError,
-    "for the batch from the items of from()",
+    "at the batch from the items of from(), index 0",
   );
   assertEquals(error.row, [1, 2]);
 });
@@ -320,4 +320,43 @@ test("Wrong options of a step are refused where they are given", (client) => {
   assertThrows(() => bag.mapBatches(same, undefined as never), TypeError, 'needs the option "size"');
   assertThrows(() => bag.concat([2] as never), TypeError, "a Bag");
   return Promise.resolve();
+});
+
+test("A row after a batch has the batch's place, and an error that is thrown again keeps its message", async (client) => {
+  const sources: unknown[] = [];
+  await from(client, range(8), { partitions: 1 }).mapBatches((xs) => xs.toReversed(), { size: 4 })
+    .filter((x) => x === 7 && Promise.reject(new Error("no")), {
+      onFailedRow: ({ source }) => sources.push(source),
+    })
+    .count();
+  assertEquals(sources, ["the batch from the items of from(), index 4"]);
+
+  const shared = Object.freeze(new DOMException("gone", "NotFoundError"));
+  Reflect.set(globalThis, "sharedError", shared); // the cluster's tasks run in this thread
+  const failing = from(client, [1]).map(() => Promise.reject(Reflect.get(globalThis, "sharedError")));
+  const error = await assertRejects(() => failing.count(), Error, "gone (in");
+  Reflect.deleteProperty(globalThis, "sharedError");
+  assertEquals([error.name, shared.message], ["NotFoundError", "gone"]);
+});
+
+test("Two closures of one function have a limit each", async (client) => {
+  const taking = (ms: number) => () => timed(ms);
+  const jobs = [10_000, 10_001].map((ms) =>
+    from(client, range(20)).map(taking(ms), { concurrency: 5 }).toArray()
+  );
+  assertEquals(mostAtOnce((await Promise.all(jobs)).flat()), 10);
+});
+
+Deno.test("A limited step whose rows vary survives the loss of a worker before a shuffle", async () => {
+  for (const seed of range(6)) {
+    const faults = { most: 2, every: "3s", kinds: ["kill"] } as const;
+    await using cluster = await TestCluster.start({ nWorkers: 3, seed, faults });
+    const counts = await from(cluster.client, range(400))
+      .mapBatches(async (xs) => (await sleep(300), xs.map((x) => [x % 4, Math.random()])), {
+        size: 8,
+        concurrency: 3,
+      })
+      .groupBy(([key]) => key).map(([, rows]) => rows.length).toArray();
+    assertEquals(counts, [100, 100, 100, 100]);
+  }
 });

@@ -128,6 +128,28 @@ Deno.test("Nothing that lacks a failed row is cached, so the next run repeats on
   assertEquals(await run(3), { counts: [80, 80, 80, 80], failed: [], calls: 0 });
 });
 
+Deno.test("A row that fails before a limited step does not keep the other rows' calls out of the cache", async () => {
+  await using cluster = await startCluster();
+  using folder = new Folder();
+  const calls = folder.file("calls", "");
+  const call = (x: number) => (Deno.writeTextFileSync(calls, `${x}\n`, { append: true }), x);
+  const parse = (text: string) => {
+    if (Deno.readTextFileSync(`${calls}.bad`) === text) throw new Error("bad");
+    return Number(text);
+  };
+  const run = async (bad: number) => {
+    const failed: string[] = [];
+    folder.file("calls", "");
+    folder.file("calls.bad", String(bad));
+    const cached = cluster.client.with({ cache: `${folder.path}/cache`, pure: true });
+    const rows = await from(cached, range(700).map(String), { partitions: 1 })
+      .map(parse, { onFailedRow: ({ row }) => failed.push(row) }).map(call, { concurrency: 50 }).toArray();
+    assertEquals([rows, failed], [range(700).filter((x) => x !== bad), [String(bad)]]);
+    return linesOf(calls).length;
+  };
+  assertEquals([await run(5), await run(5), await run(600)], [699, 0, 699]);
+});
+
 Deno.test("A lost partition of a pure Bag must lack the same rows when it is computed again", async () => {
   for (const [before, after] of [["3", "3"], ["3", "none"], ["none", "3"], ["3", "4"]] as const) {
     await using cluster = await startCluster({ nWorkers: 1 });
@@ -161,6 +183,8 @@ Deno.test("An onFailedRow that throws leaves the earlier output, and few files h
   assertEquals([files.length, written], [2, rows.filter((row) => row !== "bad").map((row) => `"${row}"`)]);
   rows.fill("other", 0, 100);
   await assertRejects(() => write(({ error }) => Promise.reject(error)), RangeError, "refused");
+  rows.fill("bad");
+  await assertRejects(() => write(() => {}), Error, "no row is left after 2000 failed");
   assertEquals(files.flatMap(linesOf), written);
 });
 

@@ -145,7 +145,10 @@ Deno.test("A killed program's open slices get no more permits, so another progra
   first.kill("SIGKILL");
   await log.line(/no more of its tasks start/);
   killed.resolve();
-  const rows = from(cluster.client, [1000, 1001, 1002]).map(doubling(server), { concurrency: 2, limitName: "api" });
+  const rows = from(cluster.client, [1000, 1001, 1002]).map(doubling(server), {
+    concurrency: 2,
+    limitName: "api",
+  });
   assertEquals(await rows.toArray(), [2000, 2002, 2004]);
   assertEquals(server.calls.length, 5);
 });
