@@ -7,7 +7,7 @@ import { type AnyFunction, fixedValue } from "../client/functions/function_sourc
 import { withoutOptions } from "../client/submitter.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
-import { BOOLEAN, FUNCTION, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
+import { BOOLEAN, FUNCTION, oneOf, type Validator, whole } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import type {
   Sink,
@@ -16,7 +16,8 @@ import type {
   WriteTextOptions,
 } from "../formats/common/format.ts";
 import { sinkOf } from "../formats/options.ts";
-import { Job, JOB_OPTIONS, type JobOptions } from "../collection/job.ts";
+import { type Job, JOB_OPTIONS, type JobOptions } from "../collection/job.ts";
+import { iterateJob, runJob, separateOptions } from "../collection/runs.ts";
 import { writeOutput, type Written } from "../collection/output.ts";
 import { lastStage, type Plan } from "./plans.ts";
 import { withLimitedStep } from "./limited_steps.ts";
@@ -98,13 +99,17 @@ const SHUFFLE_OPTIONS: Validators<ShuffleOptions> = { partitions: PARTITIONS };
 const JOIN_OPTIONS: Validators<JoinOptions> = { ...SHUFFLE_OPTIONS, how: oneOf("inner", "left") };
 const SORT_OPTIONS: Validators<SortOptions> = { ...SHUFFLE_OPTIONS, descending: BOOLEAN };
 const { progress: _, ...QUIET_OPTIONS } = JOB_OPTIONS;
-const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, prefetch: whole(1) };
+/** Validators for {@linkcode IterateOptions}. */
+export const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, prefetch: whole(1) };
 
 /** Maximum number of partitions that `take` searches at once. */
 const TAKE_AHEAD = 256;
 
 /** Creates a Bag that is not made from another. */
 export let newBag: <T>(submitter: Submitter, build: Plan["build"]) => Bag<T>;
+
+/** Returns how a Bag is made, for a Table of its rows. */
+export let recipeOf: (bag: Bag<unknown>) => { submitter: Submitter; plan: Plan };
 
 /**
  * Rows in partitions, which workers process in parallel. Make one with `from`, `readText`, `readNdjson`,
@@ -133,6 +138,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   static {
+    recipeOf = (bag) => ({ submitter: bag.#submitter, plan: bag.#plan });
     newBag = <R>(submitter: Submitter, build: Plan["build"]) => {
       const [, { pure }] = withoutOptions(submitter, ["pure"]);
       return new Bag<R>(submitter, { inputs: [], pure, build });
@@ -400,16 +406,10 @@ export class Bag<out T> implements AsyncIterable<T> {
   /** Yields the rows, and fetches one partition at a time. Leaving the loop cancels the job. */
   async *values(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
     checkOptions("Bag.values", options, ITERATE_OPTIONS);
-    using job = new Job(this.#submitter, options);
-    try {
+    yield* iterateJob<T>(this.#submitter, options, async (job) => {
       const stage = await lastStage(job, this.#plan);
-      const { prefetch = stage.slicesAtOnce ?? 8 } = options;
-      for await (const rows of partitionRows(job, stage, Infinity, prefetch)) yield* rows as T[];
-      await job.finishReading();
-    } catch (error) {
-      await job.explainFailure();
-      throw error;
-    }
+      return partitionRows(job, stage, Infinity, options.prefetch ?? stage.slicesAtOnce ?? 8);
+    });
   }
 
   /** Same as {@linkcode Bag.values}, for `for await`. */
@@ -488,24 +488,18 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   #write<O extends JobOptions>(what: string, options: O, toSink: (own: O) => Sink): Promise<Written> {
-    checkArgument(what, "options", options, RECORD);
-    const only = (isOfJob: boolean) =>
-      Object.fromEntries(Object.entries(options).filter(([name]) => name in JOB_OPTIONS === isOfJob)) as O;
-    const sink = toSink(only(false));
-    return this.#run(what, only(true), (job, stage) => writeOutput(job, sink, writerOf(job, stage)));
+    const [ofJob, others] = separateOptions(what, options);
+    const sink = toSink(others);
+    return this.#run(what, ofJob, (job, stage) => writeOutput(job, sink, writerOf(job, stage)));
   }
 
-  async #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {
-    checkOptions(what, options, JOB_OPTIONS);
-    using job = new Job(this.#submitter, options);
-    try {
-      const result = await run(job, await lastStage(job, this.#plan));
-      await job.finishReading();
-      return result;
-    } catch (error) {
-      await job.explainFailure();
-      throw error;
-    }
+  #run<R>(what: string, options: JobOptions, run: (job: Job, stage: Stage) => Promise<R>): Promise<R> {
+    return runJob(
+      what,
+      this.#submitter,
+      options,
+      async (job) => await run(job, await lastStage(job, this.#plan)),
+    );
   }
 }
 

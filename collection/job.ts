@@ -100,10 +100,14 @@ export class Job implements Disposable {
     this.progress = new JobProgress(options.progress ?? false, options.signal);
   }
 
-  /** Lists the files of a source as they are now, once per job, and divides them into partitions. */
-  async plan(source: Source): Promise<Planned> {
+  /**
+   * Lists the files of a source as they are now, once per job, and divides them into partitions.
+   *
+   * @param keepsFiles Whether each pack must have only one split.
+   */
+  async plan(source: Source, keepsFiles: boolean = this.keepsPartitions): Promise<Planned> {
     if (!this.#planned.has(source)) {
-      const group = { name: "listFiles", shared: this.keepsPartitions, options: { pure: false } };
+      const group = { name: "listFiles", shared: keepsFiles, options: { pure: false } };
       const list = (checked: Source) =>
         this.runQuietly(commonTask("plan", group)(toBytes(checked, "source")));
       this.#planned.set(source, this.storage.checkSource(source).then(list));

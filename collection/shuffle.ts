@@ -7,7 +7,10 @@ import { commonTask, labelled } from "./task_functions.ts";
 import type { Piece } from "./tasks/contract.ts";
 
 /** A piece, or the task or Future that gives it. */
-export type LaterPiece = Piece | Delayed<Piece> | Future<Piece>;
+export type LaterPiece<P = Piece> = P | Delayed<P> | Future<P>;
+
+/** Makes a task of a later round of a shuffle. */
+export type Regroup<P> = (input: { pieces: Delayed<P>[]; bounds: readonly number[] }) => Delayed<P[]>;
 
 /** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
 export const BRANCHES_MAX = 16;
@@ -28,24 +31,29 @@ export const MOVING: TaskOptions = { cache: false, pure: true };
  * holds about as much as an old or a new partition.
  *
  * @param divideAll Returns a task for each old partition, which gives `packPieces(chunks, bounds)`.
+ * @param regroup Returns a task that divides the rows of some pieces again. Default: it moves their chunks.
  */
-export function shuffleInRounds(
+export function shuffleInRounds<P = Piece>(
   length: number,
   count: number,
-  divideAll: (bounds: readonly number[]) => readonly Delayed<Piece[]>[],
-): LaterPiece[][] {
-  const regroup = commonTask("regroup", { name: "shuffle", shared: undefined, options: MOVING });
-  const pick = piecePicker();
+  divideAll: (bounds: readonly number[]) => readonly Delayed<P[]>[],
+  regroup: Regroup<P> = commonTask("regroup", {
+    name: "shuffle",
+    shared: undefined,
+    options: MOVING,
+  }) as never,
+): LaterPiece<P>[][] {
+  const pick = piecePicker<P>();
   const rounds = Math.max(1, roundsFor(length), roundsFor(count));
   const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
   const divide = (low: number, high: number) => boundsOf(low, high, Math.min(fanOut, high - low));
 
   /** Finishes the shuffle of the results `divided`, whose pieces are for the ranges between `bounds`. */
   const finish = (
-    divided: readonly Delayed<Piece[]>[],
+    divided: readonly Delayed<P[]>[],
     bounds: readonly number[],
     left: number,
-  ): LaterPiece[][] =>
+  ): LaterPiece<P>[][] =>
     bounds.slice(1).flatMap((high, i) => {
       const pieces = divided.map((result) => pick(result, i));
       if (left === 0) return [pieces];
@@ -64,8 +72,10 @@ function takePiece(pieces: Piece[], index: number) {
 }
 
 /** Returns the delayed `takePiece`, whose tasks are shown as `label`. */
-export function piecePicker(label = "shuffle"): (pieces: Delayed<Piece[]>, index: number) => Delayed<Piece> {
-  return delayed(labelled(takePiece, label), MOVING);
+export function piecePicker<P = Piece>(
+  label = "shuffle",
+): (pieces: Delayed<P[]>, index: number) => Delayed<P> {
+  return delayed(labelled(takePiece, label), MOVING) as never;
 }
 
 /** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */

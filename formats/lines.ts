@@ -2,11 +2,13 @@
 
 import { messageOf } from "../internal/errors.ts";
 import { displayUrl, type Storage } from "../storage/storage.ts";
+import { BadValue } from "./common/columns.ts";
 import type { SkippedRow, Split } from "./common/format.ts";
 import { parseJson } from "./common/json.ts";
 import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
 import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
+import { jsonColumnsOf, rowConverter } from "./json_columns.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
@@ -46,20 +48,23 @@ export const ndjsonReader: Reader = {
     return blocksOf(request, sample.layout);
   },
 
+  columnsOf: jsonColumnsOf,
+
   cut,
 
   async *read(storage, split, onSkip) {
     const text = open(storage, split, onSkip);
+    const convert = rowConverter(split);
     for await (const lines of linesOf(text, split)) {
       const [rows, numbers]: [unknown[], number[]] = [[], []];
       for (let index = 0; index < lines.length; index++) {
         const line = lines[index]?.trim() ?? ""; // also removes the BOM of a concatenated file
         if (line === "") continue;
-        try {
-          rows.push(parseJson(line));
+        const row = rowOf(line, convert);
+        if (row instanceof BadValue) await text.badRow(text.line + index, row.message);
+        else {
+          rows.push(row);
           numbers.push(text.line + index);
-        } catch (error) {
-          await text.badRow(text.line + index, `the line is not JSON (${messageOf(error)}).`);
         }
       }
       yield text.located(rows, (index) => numbers[index] as number);
@@ -67,19 +72,30 @@ export const ndjsonReader: Reader = {
   },
 };
 
+function rowOf(line: string, convert: (value: unknown) => unknown): unknown { // hot: per row
+  let value: unknown;
+  try {
+    value = parseJson(line);
+  } catch (error) {
+    return new BadValue(`the line is not JSON (${messageOf(error)}).`);
+  }
+  return convert(value);
+}
+
 function sampleOf(request: PlanRequest): Promise<Sample> {
   return sampleText(request, request.options.maxRecordSize ?? MAX_LINE_BYTES);
 }
 
 function open(storage: Storage, split: Split, onSkip?: (row: SkippedRow) => void): TextSplit {
-  return new TextSplit(storage, split, finderOf(split), onSkip);
+  return new TextSplit(storage, split, lineFinderOf(split), onSkip);
 }
 
 function cut(storage: Storage, split: Split, size: number): AsyncGenerator<Cut> {
-  return cutText(storage, split, size, finderOf(split));
+  return cutText(storage, split, size, lineFinderOf(split));
 }
 
-function finderOf({ layout }: Split): BoundaryFinder {
+/** Returns the function that finds where the lines of a split begin. */
+export function lineFinderOf({ layout }: Split): BoundaryFinder {
   return (window) => window.indexOf((layout as TextLayout).newline) + 1 || -1;
 }
 

@@ -160,7 +160,7 @@ function withPathColumns(batch: unknown[], { format, file, options, fromFolders 
  * The default is a power of two, so that adding a file rarely changes the other files' splits, and with them
  * their keys.
  */
-function blockSizeOf({ options }: Source, total: number): number {
+function blockSizeOf({ options, blocks = 16 }: Source, total: number): number {
   return options.blockSize ??
-    Math.min(BLOCK_BYTES_MAX, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / 16))));
+    Math.min(BLOCK_BYTES_MAX, Math.max(4 * MIB, 2 ** Math.round(Math.log2(total / blocks))));
 }

@@ -39,10 +39,8 @@ export function stagedUrl({ sink, staging }: Destination, path: string): string 
  * @throws {TypeError} If a row can't be written without loss.
  */
 export function writePart(destination: Destination, index: number, batches: Rows): Promise<Part> {
-  const { format, path: folder, options: { compression, partitionBy } } = destination.sink;
-  const suffix = `.${format === "text" ? "txt" : format}${compression ? SUFFIXES[compression] : ""}`;
-  const nameOf = (round: number) =>
-    `part-${String(index).padStart(5, "0")}${round > 0 ? `-${round}` : ""}${suffix}`;
+  const { path: folder, options: { partitionBy } } = destination.sink;
+  const nameOf = (round: number) => partName(destination.sink, index, round);
   const write = (path: string, rows: Batches) => writeFile(destination, path, joinUrl(folder, path), rows);
   return writing(destination.sink, joinUrl(folder, nameOf(0)), batches, async (rows, folderTypes) => {
     if (rows === undefined) return [];
@@ -55,6 +53,12 @@ export function writePart(destination: Destination, index: number, batches: Rows
     }
     return files;
   });
+}
+
+/** Returns the name of a file of the partition at `index`. `round` counts its files in one folder. */
+export function partName({ format, options: { compression } }: Sink, index: number, round: number): string {
+  const suffix = `.${format === "text" ? "txt" : format}${compression ? SUFFIXES[compression] : ""}`;
+  return `part-${String(index).padStart(5, "0")}${round > 0 ? `-${round}` : ""}${suffix}`;
 }
 
 /** Like {@linkcode writePart}, for all rows of a `singleFile` output. There is a file even without rows. */

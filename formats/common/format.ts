@@ -174,6 +174,8 @@ export interface Source {
   readonly paths: readonly string[];
   /** The program's working directory, if a path is relative. */
   readonly directory?: string | undefined;
+  /** About how many blocks the files are divided into without `blockSize`. Default: 16. */
+  readonly blocks?: number;
   /** See `FileInfo.otherVersions`; by path. */
   readonly copies?: Readonly<Record<string, readonly string[]>>;
   /** The options of the format. Those of CSV include all others. */

@@ -10,7 +10,7 @@ import { type CsvLayout, csvLayout, QUOTE_ADVICE } from "./csv_layout.ts";
 import { unifyCsv } from "./csv_schema.ts";
 import { CsvSyntax } from "./csv_syntax.ts";
 import { type Converter, converterOf } from "./csv_values.ts";
-import type { ReadCsvOptions } from "../common/format.ts";
+import type { ReadCsvOptions, Split } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { quoted, type Reader } from "../common/reader.ts";
 import { blocksOf } from "../common/text_file.ts";
@@ -28,17 +28,14 @@ export const csvReader: Reader = {
   columnsOf: ({ layout }) =>
     (layout as CsvLayout).columns.map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
 
-  cut(storage, split, size) {
-    const layout = split.layout as CsvLayout;
-    return cutText(storage, split, size, finderOf(new CsvSyntax(layout), layout));
-  },
+  cut: (storage, split, size) => cutText(storage, split, size, csvFinderOf(split)),
 
   async *read(storage, split, onSkip) {
     const layout = split.layout as CsvLayout;
     const { newline, maxRecordSize } = layout;
     const syntax = new CsvSyntax(layout);
     const parser = new RecordParser(syntax, layout, split.options);
-    const input = new TextSplit(storage, split, finderOf(syntax, layout), onSkip);
+    const input = new TextSplit(storage, split, csvFinderOf(split), onSkip);
     /** A record whose quoted field continues in the next piece, and the line on which it begins. */
     let open = "";
     let openLine = 0;
@@ -93,8 +90,11 @@ function lineFinder(
   };
 }
 
-function finderOf(syntax: CsvSyntax, { maxRecordSize }: CsvLayout): BoundaryFinder {
-  return (window, endsFile) => syntax.findBoundary(window, endsFile, maxRecordSize);
+/** Returns the function that finds where the records of a split begin. */
+export function csvFinderOf(split: Split): BoundaryFinder {
+  const layout = split.layout as CsvLayout;
+  const syntax = new CsvSyntax(layout);
+  return (window, endsFile) => syntax.findBoundary(window, endsFile, layout.maxRecordSize);
 }
 
 /** A record that can't be read, and its position in the text. */

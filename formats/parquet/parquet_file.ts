@@ -1,5 +1,6 @@
 /** Reads the rows of one Parquet file, in slices of bounded size however large its row groups are. */
 
+import { createHash } from "node:crypto";
 import {
   type FileMetaData,
   parquetMetadata,
@@ -61,6 +62,8 @@ export interface Slice {
 export class ParquetFile {
   readonly metadata: FileMetaData;
   readonly fields: readonly Field<Stored>[];
+  /** Equal for files whose columns have exactly the same names and types. */
+  readonly schemaHash: string;
   readonly #bytes: ParquetBytes;
   readonly #columns: ReadonlyMap<string, SchemaTree>;
   /** The index of the first row that `metadata` describes. */
@@ -70,6 +73,7 @@ export class ParquetFile {
     this.#bytes = bytes;
     this.metadata = metadata;
     this.#first = first;
+    this.schemaHash = createHash("sha256").update(JSON.stringify(metadata.schema)).digest("base64");
     const schema = parquetSchema(metadata);
     this.#columns = new Map(schema.children.map((node) => [node.element.name, node]));
     this.fields = takeSchema(schema);

@@ -27,10 +27,13 @@ interface FileSchema {
 }
 
 /** The layout that `unify` gives: the columns of the rows, with their names in the file if it has them. */
-type ParquetLayout = readonly (Field<Declared> & { readonly column: string | undefined })[];
+export type ParquetLayout =
+  readonly (Field<Declared> & { readonly column: string | undefined; readonly isEmpty: boolean })[];
 
 /** The `detail` of a split. */
-interface Detail extends Pick<RowRange, "resume"> {
+export interface Detail extends Pick<RowRange, "resume"> {
+  /** Until it is cut: a hash that is equal for files with exactly the same types. */
+  readonly schema?: string;
   /** The row groups that have its rows, unless it is the only split of its file. */
   readonly run?: GroupRun;
 }
@@ -66,7 +69,8 @@ export const parquetReader: Reader = {
     });
     const locate = runs.length > 1 ? await source.locateGroups() : undefined;
     return runs.map(({ groups, ...range }) => {
-      const detail: Detail | undefined = locate && { run: { ...locate(...groups), first: range.start } };
+      const run = locate && { run: { ...locate(...groups), first: range.start } };
+      const detail: Detail = { schema: source.schemaHash, ...run };
       return { ...range, layout, detail };
     });
   },
@@ -157,7 +161,12 @@ function layoutsOf(
     : matchDeclared(schemas, declaredFields(columns), folderColumns);
   const types = matches.map((match) => typeOf(match, schemas));
   return schemas.map((_, s) =>
-    matches.map(({ name, sources }, i) => ({ name, type: types[i] as Declared, column: sources[s]?.name }))
+    matches.map(({ name, sources }, i) => ({
+      name,
+      type: types[i] as Declared,
+      column: sources[s]?.name,
+      isEmpty: sources[s]?.isEmpty ?? true,
+    }))
   );
 }
 

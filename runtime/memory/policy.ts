@@ -73,6 +73,8 @@ const IDLE_THREAD_BYTES = 23 * MIB;
 const DEFAULT_HEAP_BYTES_MAX = 2048 * MIB;
 /** Fraction of a thread's share of the limit that a task may spend on decoding ahead. */
 const READ_AHEAD_SHARE = 1 / 16;
+/** Fraction of a thread's share of the limit that a native library may take before it spills. */
+const NATIVE_SHARE = 1 / 4;
 
 /**
  * Returns the default limit of a heap in a process with `threads` threads that is killed at `killBytes`: as
@@ -87,6 +89,11 @@ export function defaultHeapLimit(killBytes = Infinity, threads = 1): number {
 /** Returns how much a task in one of `threads` threads may decode at once, if it could do with less. */
 export function readAheadBudget(limit: number, threads: number): number {
   return Math.min(limit / threads, NOMINAL_LIMIT) * READ_AHEAD_SHARE;
+}
+
+/** Returns how much a native library, such as DuckDB, may allocate in one of `threads` threads. */
+export function nativeBudget(limit: number, threads: number): number {
+  return (limit === Infinity ? NOMINAL_LIMIT : limit / threads) * NATIVE_SHARE;
 }
 
 /** Returns the budget that all caches of a process share. */

@@ -54,6 +54,8 @@ export interface TaskSettings {
   readonly nthreads: number;
   /** Where a thread may park large results; undefined for nowhere. */
   readonly parking: Parking | undefined;
+  /** Where tasks of this package may keep temporary files; undefined if the worker does not spill. */
+  readonly scratch?: Parking | undefined;
   /** Maximum length of an error message, in characters. */
   readonly errorLength: number;
   /** Settings of the sampling profiler; undefined if it is off. */
@@ -77,6 +79,7 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
     isIrreplaceable: options.isIrreplaceable ?? false,
     nthreads: options.nthreads,
     parking: options.parking,
+    scratch: options.parking,
     errorLength: messageMax,
     sampling: options.sampling,
     ...options.localCluster !== undefined && { localCluster: options.localCluster },

@@ -139,6 +139,17 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   announceMemory({
     readAheadBytes: () => host.governor.readAheadBytes,
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
+    nativeShare() {
+      const { directory, maxBytes = null } = settings.scratch ?? {};
+      const diskBytes = maxBytes === null ? undefined : maxBytes / settings.nthreads;
+      return { bytes: host.governor.nativeBytes, limit: host.governor.ledger.limit, directory, diskBytes };
+    },
+    reserve(nbytes, describe) {
+      const run = caller();
+      if (run !== undefined) {
+        host.governor.makeRoom(run, nbytes, () => ({ text: describe(), totalBytes: nbytes }));
+      }
+    },
   });
   const connections = new ProxiedConnections((message) => post({ op: "proxy", message }), pauses);
   const channels = new TaskChannels();

@@ -76,7 +76,7 @@ export class ProcessExecutor extends SupervisedExecutor<TaskProcess> {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       memoryBytes: options.memoryBytes ?? 0,
-      settings: settingsOf({ ...options, parking: undefined }), // results are piped, not copied
+      settings: { ...settingsOf(options), parking: undefined }, // results are piped, not copied
     };
     const isChosen = options.permissions !== undefined;
     this.#default = { name: permissionsText(permissions), permissions, byClient: false, isChosen };

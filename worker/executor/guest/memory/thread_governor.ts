@@ -12,6 +12,7 @@ import {
   hasGrownEnough,
   headroom,
   IDLE_MS,
+  nativeBudget,
   PATIENCE_MS,
   readAheadBudget,
   Stall,
@@ -111,6 +112,10 @@ export class ThreadGovernor {
 
   get readAheadBytes(): number {
     return readAheadBudget(this.ledger.limit, this.#threads);
+  }
+
+  get nativeBytes(): number {
+    return nativeBudget(this.ledger.limit, this.#threads);
   }
 
   /** See `TaskMemory.check`. `caller` returns the running task. */
