@@ -48,6 +48,8 @@ export interface ClusterOptions {
   readonly nannies?: boolean;
   /** Memory limit and spill folder of each worker. Default: the workers' own defaults. */
   readonly memory?: { readonly limit: string; readonly folder: string };
+  /** Whether the workers may run Tables. They need `memory` too. Default: false. */
+  readonly tables?: boolean;
   /** Path of the scheduler's journal; only for this package. Default: no journal. */
   readonly journal?: string;
   /** Whether to start the processes with V8's inspector; only for this package. */
@@ -113,6 +115,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const workerFlags = [
     ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
     ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
+    ...options.tables === true ? ["--allow-ffi", "--no-lock"] : [],
   ];
   const start = (role: "scheduler" | "worker", machine: Machine, args: readonly string[]) => {
     const tls = protocol === "tls" ? certificates.flags(role) : [];

@@ -21,6 +21,14 @@ export const BENCHMARKS = {
     "Bags on large files, compared with Dask's Bag and DataFrame, and DuckDB",
   ),
   "bag-large": program("bench/bag/large.ts", "A shuffle that is larger than memory, with a killed worker"),
+  table: program("bench/table/main.ts", "Tables on large files, compared with Dask's DataFrame and DuckDB", [
+    "--no-lock",
+  ]),
+  "table-large": program(
+    "bench/table/large.ts",
+    "A join of ten times the workers' memory, with a killed worker",
+    ["--no-lock"],
+  ),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
   relay: program("bench/relay.ts", "Transfers from a worker without an open port, compared with direct ones"),
   compare: program(

@@ -32,9 +32,14 @@ const collection = ["collection", ...collectionTasks, ...client];
 /** The layer table of `docs/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
-    { folder: ".", imports: ["bag", "collection", "formats", "cli", "testing", ...deploy] },
+    {
+      folder: ".",
+      imports: ["table", "table/tasks", "bag", "collection", "formats", "cli", "testing", ...deploy],
+    },
     { folder: "cli", imports: deploy },
     { folder: "testing", imports: deploy },
+    { folder: "table", imports: ["table/tasks", "bag", "bag/tasks", ...collection] },
+    { folder: "table/tasks", imports: ["worker", ...collectionTasks] },
     { folder: "bag", imports: ["bag/tasks", ...collection] },
     { folder: "bag/tasks", imports: collectionTasks },
     { folder: "collection", imports: collection },
@@ -74,6 +79,7 @@ const rules: Rules = {
     "comm/http/process_metrics.ts",
     "runtime/processes",
     "scheduler",
+    "table/tasks/engine",
     "testing",
     "worker",
     "cli/certs/certificate_folder.ts",

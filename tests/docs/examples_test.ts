@@ -66,7 +66,7 @@ Deno.test("every exported class, function and value has an example", () => {
 
 /** Flags besides those of a role. */
 function moreFlags(program: string): string {
-  return /^\/\/ needs (--allow-\S+)$/m.exec(program)?.[1] ?? "";
+  return /^\/\/ needs (--allow-.+)$/m.exec(program)?.[1] ?? "";
 }
 
 const byFlags = Map.groupBy(examples.keys(), moreFlags);
@@ -75,7 +75,8 @@ const running = new Map<string, Promise<Map<string, Ran>>>();
 for (const [program, name] of examples) {
   Deno.test(`the example of ${name} prints the documented output`, async () => {
     const flags = moreFlags(program);
-    const runs = running.get(flags) ?? runExamples(byFlags.get(flags) ?? [], flags === "" ? [] : [flags]);
+    const runs = running.get(flags) ??
+      runExamples(byFlags.get(flags) ?? [], flags === "" ? [] : flags.split(" "));
     running.set(flags, runs);
     const { stdout, error } = (await runs).get(program) ?? { stdout: "", error: "it did not run" };
     assertEquals(error, undefined, `${program}\n${error}`);

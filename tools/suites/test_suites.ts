@@ -39,6 +39,7 @@ export const PROGRAM_SUITES = {
   runtimes: program("tools/suites/runtimes.ts", "Clients on Node and Bun"),
   seeds: program("tools/suites/seeds.ts", "Simulated clusters, with the seeds that `integration` leaves out"),
   slurm: program("tools/suites/slurm.ts", "SlurmCluster on a real Slurm, in namespaces; needs root"),
+  table: program("tools/suites/table.ts", "Tables, compared with one DuckDB; downloads it, and tpchgen-cli"),
 } as const;
 
 /**
@@ -51,6 +52,7 @@ export const PROGRAM_FOLDERS = {
   jobs: "tests/jobs",
   runtimes: "tests/runtimes",
   slurm: "tests/slurm",
+  table: "tests/table",
 } as const;
 
 /** Returns the suite of the `*_test.ts` module at `path`. */

@@ -28,7 +28,14 @@ export async function runExamples(
       console.log("${MARK}" + JSON.stringify({ error }));
     }`;
     await Deno.writeTextFile(`${folder}/all.ts`, all);
-    const command = [Deno.execPath(), "run", "--no-check", ...rolePermissions, ...flags] as const;
+    const command = [
+      Deno.execPath(),
+      "run",
+      "--no-check",
+      "--no-lock",
+      ...rolePermissions,
+      ...flags,
+    ] as const;
     const { code, stdout, stderr } = await runToEnd({ command: [...command, `${folder}/all.ts`] });
     const parts = stdout.split(`${MARK}\n`).slice(1);
     return new Map(programs.map((program, i) => {

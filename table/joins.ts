@@ -1,0 +1,69 @@
+/** Joins two stages: by sending a small side to all partitions of the other, or else by shuffling both. */
+
+import { gathered, hashed, partitionsFor } from "./exchanges.ts";
+import type { Branch, Stage, Stages } from "./stages.ts";
+import type { JoinKind, Piece, Work } from "./tasks/common/contract.ts";
+import { joined } from "./tasks/common/sql_text.ts";
+
+/** A side of up to this many bytes, without compression, is broadcast. */
+export const BROADCAST_BYTES = 32 * 1024 * 1024;
+
+/** For each kind of join: the sides whose rows may be seen by several tasks without changing the result. */
+export const REPEATABLE: Readonly<Record<JoinKind, readonly (0 | 1)[]>> = {
+  inner: [1, 0],
+  left: [1],
+  semi: [1],
+  anti: [1],
+  full: [],
+};
+
+/** Returns the join of two stages. With `partitions`, it always shuffles. */
+export async function join(
+  stages: Stages,
+  sides: [Stage, Stage],
+  { keys, clause }: Work & { kind: "join" },
+  how: JoinKind,
+  partitions: number | undefined,
+): Promise<Stage> {
+  const pair = (left: Branch, right: Branch, partitions: Branch["partitions"]): Branch => ({
+    names: [...left.names, "join"],
+    sql: joined(left.sql, how, right.sql, clause),
+    formats: { ...left.formats, ...right.formats },
+    functions: [...left.functions, ...right.functions],
+    partitions,
+  });
+  const result = (branches: Branch[]): Stage => ({
+    branches,
+    estimate: sides[0].estimate + sides[1].estimate,
+    owned: [...sides[0].owned, ...sides[1].owned],
+  });
+
+  if (partitions === undefined) {
+    for (const side of REPEATABLE[how].toSorted((a, b) => sides[a].estimate - sides[b].estimate)) {
+      sides[side] = await stages.measured(sides[side], "join");
+      if (sides[side].estimate > BROADCAST_BYTES) continue;
+      const small = inOnePiece(stages, sides[side]);
+      return result(sides[side === 0 ? 1 : 0].branches.map((large) => {
+        const partitions = large.partitions.map((data) => ({ ...data, ...small.partitions[0] }));
+        return side === 0
+          ? { ...pair(small, large, partitions), names: [...large.names, "join"] }
+          : pair(large, small, partitions);
+      }));
+    }
+    for (const side of [0, 1] as const) sides[side] = await stages.measured(sides[side], "join");
+  }
+  const count = partitions ?? partitionsFor(sides[0].estimate + sides[1].estimate);
+  const [left, right] = ([0, 1] as const).map((side) =>
+    hashed(stages, sides[side], "join", keys[side], count).branches[0]
+  ) as [Branch, Branch];
+  return result([pair(left, right, left.partitions.map((data, i) => ({ ...data, ...right.partitions[i] })))]);
+}
+
+/** Merges the pieces of a measured stage, so that the many tasks which read them open only one. */
+function inOnePiece(stages: Stages, stage: Stage): Branch {
+  const [first, second] = stage.stored ?? [];
+  const pieces = second === undefined
+    ? [first?.piece]
+    : stages.passes<Piece>(gathered(stages, stage, "join"), "broadcast", { kind: "piece" });
+  return stages.reading("broadcast", { kind: "pieces" }, [pieces], stage.estimate).branches[0] as Branch;
+}

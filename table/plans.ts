@@ -1,0 +1,129 @@
+/** How a Table is made, and how a job turns that into a checked query. */
+
+import { pureNotStated } from "../client/submit/content_keys.ts";
+import type { Job } from "../collection/job.ts";
+import type { Pack } from "../collection/tasks/contract.ts";
+import { toBytes } from "../collection/tasks/pieces.ts";
+import type { Source } from "../formats/common/format.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { type Expression, partsOf } from "./sql.ts";
+import { type Stage, Stages, tableTask } from "./stages.ts";
+import type { Derived, Formula, Operator, QueryNode, Schema, Step, Use } from "./tasks/common/contract.ts";
+import { RESERVED } from "./tasks/common/sql_text.ts";
+
+/** Gives the values of an expression their parameters in a query. */
+export type FormulaOf = (expression: Expression) => Formula;
+
+/** How a Table is made. */
+export interface Plan {
+  /** The method or function that the user has called. */
+  readonly method: string;
+  /** The plans of the Tables that it is made from. */
+  readonly inputs: readonly Plan[];
+  /** The files that it reads, or else a function that returns its operator. */
+  readonly origin: Source | ((formulaOf: FormulaOf) => Operator);
+  /** Without inputs: the option `pure` of its client. */
+  readonly pure?: boolean | undefined;
+  /** The option `partitions`. */
+  readonly partitions?: number | undefined;
+  /** For `derive`. */
+  readonly derived?: Pick<Derived, "type" | "fn">;
+  /** For the operator `given`: returns a stage that has at least the columns `wanted`. */
+  readonly build?: (stages: Stages, wanted: Schema) => Stage | Promise<Stage>;
+}
+
+/** A use of a plan in a job. */
+export interface Node extends QueryNode {
+  readonly plan: Plan;
+  readonly step: Step;
+  /** The packs of its files, each with one split. */
+  readonly packs: readonly Pack[];
+}
+
+/** A query that is ready to run. */
+export interface CheckedQuery {
+  readonly stages: Stages;
+  /** The last is the result. */
+  readonly nodes: readonly Node[];
+  /** Whether small files may share a partition. */
+  readonly mayPack: boolean;
+}
+
+/**
+ * Lists the files of a plan, and has a worker check it.
+ *
+ * @param method The method that runs the job, for errors.
+ * @throws {TypeError} If the query is refused.
+ */
+export async function checkQuery(job: Job, last: Plan, method: string, use: Use): Promise<CheckedQuery> {
+  const uses = usesOf(last);
+  const origins = uses.filter(({ inputs }) => inputs.length === 0).map(({ plan }) => plan);
+  if (job.isCached && origins.some(({ pure }) => pure === undefined)) throw pureNotStated("a Table");
+  const packs = await Promise.all(
+    uses.map(async ({ plan: { origin } }) =>
+      typeof origin === "function" ? [] : (await job.plan(origin, true)).packs
+    ),
+  );
+
+  const values: Record<string, unknown> = {};
+  let count = 0;
+  const formulaOf: FormulaOf = (expression) => {
+    const parameters: string[] = [];
+    const texts = partsOf(expression).map((part) => {
+      if (typeof part === "string") return part;
+      const name = RESERVED + count++;
+      values[name] = part.value;
+      parameters.push(name);
+      return ` $${name} `;
+    });
+    return { text: texts.join(""), parameters };
+  };
+  const nodes = uses.map(({ plan: { method, origin }, inputs }, i): QueryNode => ({
+    method,
+    inputs,
+    operator: typeof origin === "function" ? origin(formulaOf) : {
+      kind: "files",
+      source: toBytes(origin, "source"),
+      packs: packs[i]?.map(({ splits }) => splits) ?? [],
+    },
+  }));
+  const check = tableTask("checkQuery", { name: "checkQuery", shared: method, options: { pure: false } });
+  const analysis = await job.runQuietly(check({ nodes, values, use }));
+  if ("refusal" in analysis) throw wrongArgument(analysis.refusal);
+  const stages = new Stages(job, values);
+  stages.isImpure = origins.some(({ pure }) => pure === false);
+  return {
+    stages,
+    nodes: nodes.map((node, i) => ({
+      ...node,
+      plan: uses[i]?.plan as Plan,
+      step: analysis.steps[i] as Step,
+      packs: packs[i] ?? [],
+    })),
+    mayPack: !job.keepsPartitions,
+  };
+}
+
+/**
+ * Lists the plans that `last` is made from, inputs first. A plan that is used twice is listed once, and is
+ * computed once. But one that only reads files is cheaper to repeat, with the columns and folders of each
+ * use.
+ */
+function usesOf(last: Plan): { readonly plan: Plan; readonly inputs: readonly number[] }[] {
+  const uses: { plan: Plan; inputs: number[] }[] = [];
+  const shared = new Map<Plan, number>();
+  const visit = (plan: Plan): number => {
+    const known = shared.get(plan);
+    if (known !== undefined) return known;
+    const index = uses.push({ plan, inputs: plan.inputs.map(visit) }) - 1;
+    if (!onlyReads(plan)) shared.set(plan, index);
+    return index;
+  };
+  visit(last);
+  return uses;
+}
+
+function onlyReads({ method, origin, inputs }: Plan): boolean {
+  return typeof origin !== "function" ||
+    (/^Table\.(?:filter|select|withColumns)$/.test(method) && inputs.every(onlyReads));
+}

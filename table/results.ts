@@ -1,0 +1,71 @@
+/** Runs the last stage of a Table, and describes its query. */
+
+import type { Future } from "../client/futures/future.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
+import { IMPURE, type PartWriter } from "../collection/output.ts";
+import type { Output } from "../collection/tasks/contract.ts";
+import type { Part } from "../formats/common/format.ts";
+import { bytesText } from "../internal/units.ts";
+import { BROADCAST_BYTES, REPEATABLE } from "./joins.ts";
+import type { Node } from "./plans.ts";
+import type { Stage, Stages } from "./stages.ts";
+
+/** Returns all rows of a stage. */
+export async function allRows(stages: Stages, stage: Stage): Promise<unknown[]> {
+  const outputs = stages.job.run(stages.passes<Output<unknown[]>>(stage, "rows", { kind: "rows" }));
+  stages.job.release(stage.owned);
+  return (await outputs).flatMap((output) => stages.job.valueOf(output));
+}
+
+/** Yields the rows of each partition in order, and computes up to `ahead` of them in advance. */
+export async function* partitionRows(stages: Stages, stage: Stage, ahead: number): AsyncGenerator<unknown[]> {
+  const { job } = stages;
+  const tasks = stages.passes<Output<unknown[]>>(stages.withInputsHeld(stage), "rows", { kind: "rows" });
+  const pending: Future<Output<unknown[]>>[] = job.submit(tasks.slice(0, ahead));
+  for (let next = ahead; pending.length > 0; next++) {
+    const [output] = await job.fetch(pending.splice(0, 1));
+    for (const future of job.submit(tasks.slice(next, next + 1))) pending.push(future);
+    yield job.valueOf(output as Output<unknown[]>);
+  }
+}
+
+/**
+ * Returns the writer of a stage's rows. With a cache, they are computed by other tasks, which it can store.
+ */
+export function writerOf(stages: Stages, given: Stage): PartWriter {
+  const pieces = () => stages.passes(given, "rows", { kind: "piece" }).map((piece) => [piece]);
+  const stage = stages.job.isCached ? stages.reading("write", { kind: "pieces" }, pieces(), 0) : given;
+  return {
+    parts(destination) {
+      const kind = destination.sink.options.singleFile ? "stage" : "write";
+      return stages.passes(stage, "write", { kind, destination }, IMPURE);
+    },
+    merge(destination, paths) {
+      const staged = stages.reading("write", { kind: "staged", destination }, [paths], 0);
+      return stages.passes(staged, "file", { kind: "merge", destination }, IMPURE)[0] as Delayed<Part>;
+    },
+  };
+}
+
+/** Returns a line for each node of a query, with its inputs indented below it. */
+export function explanationOf(nodes: readonly Node[]): string {
+  const seen = new Set<number>();
+  const linesOf = (index: number, indent: string): string[] => {
+    const node = nodes[index] as Node;
+    const head = `${indent}${node.method.replace("Table.", "")} ${node.step.description}`.trimEnd() +
+      movesOf(node);
+    if (seen.has(index)) return [`${head} (as above; computed once)`];
+    seen.add(index);
+    return [head, ...node.inputs.flatMap((input) => linesOf(input, `${indent}  `))];
+  };
+  return linesOf(nodes.length - 1, "").join("\n");
+}
+
+function movesOf({ operator, plan: { partitions } }: Node): string {
+  if (partitions !== undefined) return `; shuffles into ${partitions} partitions`;
+  if (operator.kind !== "join") return "";
+  const side = ["", "the right side", "a side"][REPEATABLE[operator.how].length];
+  return side
+    ? `; broadcasts ${side} of up to ${bytesText(BROADCAST_BYTES)}, or else shuffles`
+    : "; shuffles";
+}

@@ -1,0 +1,137 @@
+/** The functions that make a Table from files or from a Bag. */
+
+import { Bag } from "../bag/bag.ts";
+import type { Paths } from "../bag/sources.ts";
+import type { Submitter } from "../client/client.ts";
+import { submitterOf } from "../collection/submitter.ts";
+import type { ReadCsvOptions, ReadOptions, ReadTextOptions, Source } from "../formats/common/format.ts";
+import { declaredFields, PARQUET_COLUMNS, type ParquetColumns } from "../formats/common/parquet_columns.ts";
+import { sourceOf } from "../formats/options.ts";
+import { wrongArgument } from "../internal/errors.ts";
+import { RECORD, type Validator } from "../internal/options/validators.ts";
+import { checkArgument } from "../runtime/options/options.ts";
+import { planOfBag } from "./bags.ts";
+import { newTable, type Table } from "./table.ts";
+
+/** Options of {@linkcode readParquet}. */
+export type ReadParquetOptions = Omit<ReadOptions, "badRows">;
+
+/** Options of {@linkcode readNdjson}. */
+export interface ReadNdjsonOptions extends ReadTextOptions {
+  /** The properties to read, with their types. A `"date"` or `"day"` is read from ISO 8601. */
+  readonly columns: ParquetColumns;
+}
+
+/**
+ * Returns a Table of the rows of Parquet files, with the columns of all files, in DuckDB's types. A job reads
+ * only the columns that it needs, and only the folders such as `year=2024/` that its filters allow.
+ *
+ * ```ts
+ * // needs --allow-ffi --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from } from "jsr:@dask/distributed/bag";
+ * import { readParquet } from "jsr:@dask/distributed/table";
+ *
+ * await using client = await Client.connect();
+ * const folder = await Deno.makeTempDir();
+ * await from(client, [{ amount: 3 }, { amount: 4 }]).writeParquet(folder);
+ * console.log(await readParquet(client, folder).filter("amount > 3").toArray()); // [ { amount: 4 } ]
+ * await Deno.remove(folder, { recursive: true });
+ * ```
+ *
+ * @param client A client, or the result of `client.with(options)`.
+ * @throws {TypeError} If a path or an option is invalid.
+ */
+export function readParquet(client: Submitter, paths: Paths, options: ReadParquetOptions = {}): Table {
+  const source = sourceOf("parquet", paths, options);
+  const other = (["columns", "badRows"] as const).find((name) => source.options[name] !== undefined);
+  if (other === undefined) return read("readParquet", client, source);
+  throw wrongArgument(
+    `readParquet of a Table has no option "${other}". Use select, or read a Bag and pass it to fromBag`,
+  );
+}
+
+/**
+ * Returns a Table of the records of CSV files, with the rows that a Bag would have. Without the option
+ * `columns`, all columns are `VARCHAR`.
+ *
+ * ```ts
+ * // needs --allow-ffi --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readCsv } from "jsr:@dask/distributed/table";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, "city,amount\nOslo,3\n");
+ * const sales = readCsv(client, path, { columns: { amount: "number" } });
+ * console.log(await sales.schema()); // { amount: "DOUBLE" }
+ * await Deno.remove(path);
+ * ```
+ *
+ * @throws {TypeError} If a path or an option is invalid.
+ */
+export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions = {}): Table {
+  return read("readCsv", client, sourceOf("csv", paths, options));
+}
+
+/**
+ * Returns a Table of some properties of the objects in files with one JSON value per line. A row is bad if a
+ * value does not have the type of its column.
+ *
+ * ```ts
+ * // needs --allow-ffi --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { readNdjson } from "jsr:@dask/distributed/table";
+ *
+ * await using client = await Client.connect();
+ * const path = await Deno.makeTempFile();
+ * await Deno.writeTextFile(path, '{"id": 1}\n{"id": 2}\n');
+ * console.log(await readNdjson(client, path, { columns: { id: "int32" } }).count()); // 2
+ * await Deno.remove(path);
+ * ```
+ *
+ * @throws {TypeError} If a path or an option is invalid.
+ */
+export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions): Table {
+  const { columns, ...others } = RECORD.accepts(options) ? options : {} as ReadNdjsonOptions;
+  checkArgument("readNdjson", "columns", columns, PARQUET_COLUMNS);
+  const source = sourceOf("ndjson", paths, others);
+  const typed = { ...source.options, columns: structuredClone(columns) } as Source["options"];
+  return read("readNdjson", client, { ...source, options: typed });
+}
+
+/**
+ * Returns a Table of some properties of a Bag's rows, in their order. Its jobs have the Bag's task options. A
+ * value that does not fit its column fails the job.
+ *
+ * ```ts
+ * // needs --allow-ffi --allow-write
+ * import { Client } from "jsr:@dask/distributed";
+ * import { from } from "jsr:@dask/distributed/bag";
+ * import { fromBag } from "jsr:@dask/distributed/table";
+ *
+ * await using client = await Client.connect();
+ * const table = fromBag(from(client, [{ word: "one" }]), { word: "string" });
+ * console.log(await table.select({ loud: "upper(word)" }).toArray()); // [ { loud: "ONE" } ]
+ * ```
+ *
+ * @param columns The names and types, as in the option `columns` of `Bag.writeParquet`.
+ */
+export function fromBag(bag: Bag<object>, columns: ParquetColumns): Table {
+  checkArgument("fromBag", "bag", bag, BAG);
+  checkArgument("fromBag", "columns", columns, PARQUET_COLUMNS);
+  const { submitter, plan } = planOfBag(bag, declaredFields(columns));
+  return newTable(submitter, plan);
+}
+
+/** Fewer than for a Bag, because DuckDB takes so little time for a block that starting a task counts. */
+const BLOCKS = 8;
+
+const BAG: Validator = {
+  wanted: "a Bag, such as from(client, rows)",
+  accepts: (value) => value instanceof Bag,
+};
+
+function read(method: string, client: Submitter, source: Source): Table {
+  return newTable(submitterOf(method, client), { method, origin: { ...source, blocks: BLOCKS } });
+}

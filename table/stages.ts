@@ -1,0 +1,210 @@
+/**
+ * Builds the tasks of a Table. A *stage* is a set of partitions with the query that is pending on them. Steps
+ * only make the query longer; tasks are made when an end consumes the stage, one for each partition.
+ */
+
+import { joinLabels } from "../client/functions/function_labels.ts";
+import type { Future } from "../client/futures/future.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
+import { delayedIn } from "../client/graph/graph.ts";
+import type { TaskOptions } from "../client/options/task_options.ts";
+import type { Job } from "../collection/job.ts";
+import { MOVING } from "../collection/shuffle.ts";
+import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
+import type {
+  Clause,
+  Derived,
+  End,
+  InputFormat,
+  PassInput,
+  Piece,
+  Size,
+  Values,
+} from "./tasks/common/contract.ts";
+import { applied, RESERVED } from "./tasks/common/sql_text.ts";
+import type * as tasks from "./tasks/tasks.ts";
+
+/** The tasks of Tables. */
+export const tableTask: TaskFunctions<typeof tasks> = taskFunctionsOf("table");
+
+/** The data of each input of a query. A piece may also be given as its task or Future. */
+export type Partition = Readonly<Record<string, readonly unknown[]>>;
+
+/** Partitions with one query. */
+export interface Branch {
+  /** The operators in the query, for the names of tasks. */
+  readonly names: readonly string[];
+  readonly sql: string;
+  readonly formats: Readonly<Record<string, InputFormat>>;
+  readonly functions: readonly Derived[];
+  readonly partitions: readonly Partition[];
+}
+
+/** A piece on a worker. */
+export interface Stored extends Size {
+  readonly piece: Future<Piece>;
+}
+
+/** The rows of a Table. It has at least one partition. */
+export interface Stage {
+  /** Their partitions are in the order of the rows. */
+  readonly branches: readonly Branch[];
+  /** A guess at the bytes of its rows, which only decides what is measured first. */
+  readonly estimate: number;
+  /** Set if the rows are exactly those of these pieces. */
+  readonly stored?: readonly Stored[] | undefined;
+  /** The Futures that only this stage reads. They are released once its tasks are submitted. */
+  readonly owned: readonly Future<unknown>[];
+}
+
+/** Returns the number of partitions of a stage. */
+export function lengthOf({ branches }: Stage): number {
+  return branches.reduce((length, { partitions }) => length + partitions.length, 0);
+}
+
+/** Returns the bytes of some rows. */
+export function bytesOf(sizes: readonly Pick<Size, "bytes">[]): number {
+  return sizes.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/** Returns a stage that applies some clauses to each partition. */
+export function withClauses(
+  stage: Stage,
+  name: string,
+  clauses: readonly Clause[],
+  derived?: Derived,
+): Stage {
+  const branches = stage.branches.map((branch) => ({
+    ...branch,
+    names: [...branch.names, name],
+    sql: applied(branch.sql, ...clauses),
+    functions: derived === undefined ? branch.functions : [...branch.functions, derived],
+  }));
+  return { ...stage, branches, stored: undefined };
+}
+
+/** Returns a stage with the partitions from `start` up to `end`. */
+export function sliceOf(stage: Stage, start: number, end: number): Stage {
+  let offset = 0;
+  const branches = stage.branches.map((branch) => {
+    const partitions = branch.partitions.slice(Math.max(start - offset, 0), Math.max(end - offset, 0));
+    offset += branch.partitions.length;
+    return { ...branch, partitions };
+  });
+  return {
+    ...stage,
+    branches: branches.filter(({ partitions }) => partitions.length > 0),
+    stored: undefined,
+    owned: [],
+  };
+}
+
+/** Makes the task of one partition. */
+export type PassFunction<R> = (data: Partition, more: Omit<PassInput, "data">) => Delayed<R>;
+
+/** Makes the stages and tasks of one job. */
+export class Stages {
+  readonly job: Job;
+  /** Whether a Table of the job is not `pure`. Its tasks then aren't either, whatever the job's options. */
+  isImpure = false;
+  readonly #values: Values;
+  #inputs = 0;
+
+  constructor(job: Job, values: Values) {
+    this.job = job;
+    this.#values = values;
+  }
+
+  /** Returns a stage that reads one input. `data` has that of each partition. */
+  reading(name: string, format: InputFormat, data: readonly (readonly unknown[])[], estimate: number): Stage {
+    const input = `${RESERVED}input_${this.#inputs++}`;
+    const partitions = data.map((own) => ({ [input]: own }));
+    const branch = {
+      names: [name],
+      sql: `from ${input}`,
+      formats: { [input]: format },
+      functions: [],
+      partitions,
+    };
+    return { branches: [branch], estimate, owned: [] };
+  }
+
+  /** Returns a stage that has each of these pieces as a partition. */
+  readingStored(name: string, stored: readonly Stored[], owned: Stage["owned"] = []): Stage {
+    return {
+      ...this.reading(name, { kind: "pieces" }, stored.map(({ piece }) => [piece]), bytesOf(stored)),
+      stored,
+      owned,
+    };
+  }
+
+  /**
+   * Returns the function that makes the tasks of a branch.
+   *
+   * @param name The operation that the end belongs to.
+   */
+  passFunction<R>(branch: Branch, name: string, end: End, options: TaskOptions = {}): PassFunction<R> {
+    const { names, sql, formats, functions } = branch;
+    // Only its own values, so that a change in a later step keeps its results in the cache.
+    const used = new Set(sql.match(new RegExp(`(?<=\\$)${RESERVED}\\d+`, "g")));
+    const values = Object.fromEntries(Object.entries(this.#values).filter(([name]) => used.has(name)));
+    const [prefix, label] = [`${names[0]}_${name}`, joinLabels([...new Set([...names, name])])];
+    this.job.progress.describe(prefix, [label]);
+    const run = tableTask("runPass", {
+      name: prefix,
+      label,
+      shared: { sql, formats, values, functions, end },
+      options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options },
+    });
+    return (data, more) => run({ data, ...more } as PassInput) as Delayed<R>;
+  }
+
+  /** Returns a task for each partition of a stage. */
+  passes<R>(
+    stage: Stage,
+    name: string,
+    end: End,
+    options?: TaskOptions,
+    bounds?: readonly number[],
+  ): Delayed<R>[] {
+    let index = 0;
+    return stage.branches.flatMap((branch) => {
+      const pass = this.passFunction<R>(branch, name, end, options);
+      // Only a writer needs the position, which would keep other tasks from being found in the cache.
+      const position = () => "destination" in end ? index++ : 0;
+      return branch.partitions.map((data) => pass(data, { index: position(), ...bounds && { bounds } }));
+    });
+  }
+
+  /**
+   * Computes the partitions of a stage, and returns a stage that knows their sizes.
+   *
+   * @param isPreparation Whether the job goes on afterwards.
+   */
+  async measured(
+    stage: Stage,
+    name: string,
+    isPreparation = true,
+  ): Promise<Stage & { readonly stored: readonly Stored[] }> {
+    if (stage.stored !== undefined) return { ...stage, stored: stage.stored };
+    const sizeOf = tableTask("sizeOf", { name: "measure", shared: undefined, options: MOVING });
+    const tasks = this.passes<Piece>(stage, name, { kind: "piece" });
+    const futures = this.job.submit<unknown>([...tasks, ...tasks.map((task) => sizeOf(task))]);
+    this.job.release(stage.owned);
+    const [pieces, measures] = [
+      futures.slice(0, tasks.length) as Future<Piece>[],
+      futures.slice(tasks.length),
+    ];
+    this.job.progress.describe("measure", []);
+    await this.job.progress.follow(measures, isPreparation);
+    const sizes = await this.job.fetch(measures) as Size[];
+    const stored = pieces.map((piece, i) => ({ ...sizes[i] as Size, piece }));
+    return { ...this.readingStored(name, stored, pieces), stored };
+  }
+
+  /** Submits the tasks that the partitions of a stage read, so that several graphs can use their results. */
+  withInputsHeld(stage: Stage): Stage {
+    const held = this.job.hold([...delayedIn(stage.branches.map(({ partitions }) => partitions))]);
+    return { ...stage, owned: [...stage.owned, ...held] };
+  }
+}

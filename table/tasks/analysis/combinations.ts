@@ -1,0 +1,167 @@
+/** Checks the operators that combine or arrange rows without expressions of the user. */
+
+import { quoted } from "../../../formats/common/reader.ts";
+import type { Column, Operator, Schema } from "../common/contract.ts";
+import {
+  columnOf,
+  emptyQuery,
+  folded,
+  identifier,
+  joined,
+  named,
+  namesOf,
+  select,
+  SIDES,
+  typeHas,
+} from "../common/sql_text.ts";
+import { QueryError, type Session } from "../engine/session.ts";
+import { type Checked, columnsNamed, plainNames } from "./checked.ts";
+import { Refusal } from "./formulas.ts";
+
+type Of<Kind> = Operator & { readonly kind: Kind };
+
+/** The types whose sort keys are not known to be in the order of their values. */
+const UNSORTABLE = /\b(?:INTERVAL|VARIANT|UNION|GEOMETRY|BIT|BIGNUM|TIME WITH TIME ZONE)\b/;
+
+/** A pair of columns that a join compares. */
+interface JoinKey {
+  readonly left: Column;
+  readonly right: Column;
+  /** Both are cast to this type, because equal values of different types have different hashes. */
+  readonly type: string;
+}
+
+/** Checks `join`. Keys of the same name become one column, as with SQL's `USING`. */
+export async function checkJoin(
+  session: Session,
+  { on, how }: Of<"join">,
+  left: Schema,
+  right: Schema,
+): Promise<Checked> {
+  const lefts = await columnsNamed(session, left, on.map(([name]) => name));
+  const rights = await columnsNamed(session, right, on.map(([, name]) => name));
+  const keys: JoinKey[] = [];
+  for (const [i, column] of lefts.entries()) keys.push(await joinKey(session, column, rights[i] as Column));
+  const merged = keys.filter((key) => folded(key.left.name) === folded(key.right.name));
+  const added = how === "semi" || how === "anti"
+    ? []
+    : right.filter((column) => !merged.some((key) => key.right === column));
+  const twice = added.find(({ name }) => columnOf(left, name) !== undefined);
+  if (twice !== undefined) {
+    throw new Refusal(`both sides have the column ${quoted(twice.name)}. Rename or drop one with select`);
+  }
+
+  const of = (side: 0 | 1, { name }: Column) => `${SIDES[side]}.${identifier(name)}`;
+  const items = new Map([
+    ...left.map((column) => {
+      const key = how === "full" ? merged.find((key) => key.left === column) : undefined;
+      return [
+        column.name,
+        key ? `coalesce(${of(0, key.left)}, ${of(1, key.right)})` : of(0, column),
+      ] as const;
+    }),
+    ...added.map((column) => [column.name, of(1, column)] as const),
+  ]);
+  const condition = keys.map(({ left, right, type }) => `${of(0, left)}::${type} = ${of(1, right)}::${type}`);
+  const clauseFor = (names: readonly string[]) =>
+    `on ${condition.join(" and ")} ${select(names.map((name) => named(items.get(name) as string, name)))}`;
+  const hashed = (side: "left" | "right") =>
+    keys.map((key) => ({ name: `${identifier(key[side].name)}::${key.type}`, type: key.type }));
+  return {
+    schema: await session.describe(
+      joined(emptyQuery(left), how, emptyQuery(right), clauseFor([...items.keys()])),
+    ),
+    passes: [how === "full" ? [] : left, how === "inner" ? added : []],
+    plan: (wanted) => ({
+      work: { kind: "join", keys: [hashed("left"), hashed("right")], clause: clauseFor(plainNames(wanted)) },
+      description: `${how}, on ${on.map((pair) => pair.join(" = ")).join(" and ")}`,
+      needs: [
+        plainNames([...wanted, ...lefts]),
+        plainNames([...wanted.filter(({ name }) => columnOf(added, name)), ...rights]),
+      ],
+    }),
+  };
+}
+
+async function joinKey(session: Session, left: Column, right: Column): Promise<JoinKey> {
+  if (left.type === right.type) return { left, right, type: left.type };
+  try {
+    const sides = emptyQuery([{ name: "a", type: left.type }, { name: "b", type: right.type }]);
+    const [common] = await session.describe(`select coalesce(a, b) from (${sides})`);
+    return { left, right, type: (common as Column).type };
+  } catch (cause) {
+    if (!(cause instanceof QueryError)) throw cause;
+    const [a, b] = [left, right].map(({ name, type }) => `${quoted(name)} (${type})`);
+    throw new Refusal(`the keys ${a} and ${b} have no common type. Cast one with withColumns`, { cause });
+  }
+}
+
+/** Checks `sort`. */
+export async function checkSort(
+  session: Session,
+  { order, limit }: Of<"sort">,
+  input: Schema,
+): Promise<Checked> {
+  const columns = await columnsNamed(session, input, order.map(([name]) => name));
+  const terms = columns.map(({ name, type }, i) => {
+    if (type !== "INTERVAL" && typeHas(type, UNSORTABLE)) {
+      throw new Refusal(`the column ${quoted(name)} has the type ${type}, which can't be sorted. Cast it`);
+    }
+    const direction = order[i]?.[1] ?? "asc";
+    return {
+      // Without this, a month would come after 31 days.
+      value: type === "INTERVAL" ? `normalized_interval(${identifier(name)})` : identifier(name),
+      direction: direction.includes("nulls") ? direction : `${direction} nulls last`,
+    };
+  });
+  const key = `create_sort_key(${
+    terms.map(({ value, direction }) => `${value}, '${direction}'`).join(", ")
+  })`;
+  const rest = limit === undefined ? "" : ` limit ${limit}`;
+  const clause = `select * order by ${
+    terms.map(({ value, direction }) => `${value} ${direction}`).join(", ")
+  }${rest}`;
+  return {
+    schema: input,
+    passes: [limit === undefined ? input : []],
+    plan: (wanted) => ({
+      work: { kind: "sort", key, clause },
+      description: order.map((term) => term.join(" ")).join(", ") + rest,
+      needs: [plainNames([...wanted, ...columns])],
+    }),
+  };
+}
+
+/** Checks `limit`. */
+export function checkLimit({ count }: Of<"limit">, input: Schema): Checked {
+  return {
+    schema: input,
+    passes: [[]],
+    plan: (wanted) => ({
+      work: { kind: "limit", clause: select(namesOf(wanted)) },
+      description: String(count),
+      needs: [plainNames(wanted)],
+    }),
+  };
+}
+
+/** Checks `concat`, which is SQL's `UNION ALL BY NAME`. */
+export async function checkConcat(session: Session, inputs: readonly Schema[]): Promise<Checked> {
+  const distinct = new Set(inputs.map((input) => `(${emptyQuery(input)})`));
+  const schema = await session.describe([...distinct].join(" union all by name "));
+  const clauseFor = (input: Schema, wanted: Schema) =>
+    select(
+      wanted.map(({ name, type }) =>
+        named(`${columnOf(input, name) ? identifier(name) : "null"}::${type}`, name)
+      ),
+    );
+  return {
+    schema,
+    passes: inputs.map((input) => input.filter(({ name, type }) => columnOf(schema, name)?.type === type)),
+    plan: (wanted) => ({
+      work: { kind: "concat", clauses: inputs.map((input) => clauseFor(input, wanted)) },
+      description: "",
+      needs: inputs.map(() => plainNames(wanted)),
+    }),
+  };
+}

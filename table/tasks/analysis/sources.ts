@@ -1,0 +1,77 @@
+/** Finds the columns of a source, and the files that its conditions rule out by their folders or paths. */
+
+import { fromBytes } from "../../../collection/tasks/pieces.ts";
+import type { Source, Split } from "../../../formats/common/format.ts";
+import { displayUrl } from "../../../storage/storage.ts";
+import type { Operator, Schema } from "../common/contract.ts";
+import { columnOf, namesOf, RESERVED } from "../common/sql_text.ts";
+import { QueryError, type Session } from "../engine/session.ts";
+import { constantOf, pathColumnsOf, withPathColumns } from "../files/path_columns.ts";
+import { parquetSchema } from "../files/parquet_files.ts";
+import { textSchema } from "../files/text_files.ts";
+import { type Checked, checkNames, type Condition, describe, plainNames } from "./checked.ts";
+import { print, Refusal } from "./formulas.ts";
+
+const NEEDS_A_BAG = "This file needs a Bag: read it as one, and pass that to fromBag";
+
+/** Checks a reader. Each of its packs has one split. */
+export async function checkFiles(session: Session, operator: Operator & { kind: "files" }): Promise<Checked> {
+  const source = fromBytes(operator.source) as Source;
+  const splits = operator.packs.flatMap((pack) => [...fromBytes(pack) as Set<Split>]);
+  const own = source.format === "parquet"
+    ? await parquetSchema(session, source, splits)
+    : await textSchema(source, splits);
+  const columns = withPathColumns(own, source, splits);
+  if (columns.length === 0) {
+    throw new Refusal("the files are empty, so their columns are unknown. Pass columns");
+  }
+  checkNames(
+    columns,
+    source.options.includePath ? 'Choose another, as in { includePath: "source" }' : NEEDS_A_BAG,
+  );
+  const schema = await describe(session, columns, "select *");
+  return {
+    schema,
+    passes: [],
+    async plan(wanted, conditions) {
+      const packs = await matching(session, splits, schema, conditions);
+      const [read, all] = [packs.map((index) => splits[index] as Split), splits]
+        .map((some) => new Set(some.map(({ file }) => file.url)).size);
+      const paths = displayUrl(source.paths[0] ?? "") + (source.paths.length > 1 ? ", …" : "");
+      const description = `${paths}; ${read} of ${all} files; columns [${plainNames(wanted).join(", ")}]`;
+      const share = source.format === "parquet" ? Math.max(wanted.length, 1) / schema.length : 1;
+      return { work: { kind: "files", packs, share }, description, needs: [] };
+    },
+  };
+}
+
+/** Returns the positions of the splits whose rows may fulfil the conditions. */
+async function matching(
+  session: Session,
+  splits: readonly Split[],
+  schema: Schema,
+  conditions: readonly Condition[],
+): Promise<number[]> {
+  const known = splits.map(pathColumnsOf);
+  const columns = schema.filter(({ name }) => known.every((values) => values.has(name)));
+  const tests: string[] = [];
+  for (const { tree, columns: used } of conditions) {
+    if (used.every((name) => columnOf(columns, name))) tests.push(await print(session, tree));
+  }
+  if (tests.length === 0 || splits.length === 0) return [...splits.keys()];
+  const rows = known.map((values, i) =>
+    `(${[i, ...columns.map(({ name, type }) => constantOf(values.get(name), type))]})`
+  );
+  const position = `${RESERVED}position`;
+  try {
+    const table = `(values ${rows.join(", ")}) as ${RESERVED}rows(${
+      [position, ...namesOf(columns)].join(", ")
+    })`;
+    return (await session.rows(`select ${position} from ${table} where ${tests.join(" and ")} order by 1`))
+      .map(([i]) => Number(i));
+  } catch (error) {
+    // A test may fail on a folder whose rows would never get to it.
+    if (error instanceof QueryError) return [...splits.keys()];
+    throw error;
+  }
+}

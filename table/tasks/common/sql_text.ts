@@ -1,0 +1,107 @@
+/** Builds SQL text. The client uses it too, so it loads no library. */
+
+import type { Declared } from "../../../formats/common/parquet_columns.ts";
+import type { Clause, Column, JoinKind, Schema } from "./contract.ts";
+
+/** Begins the names that this package gives to its own tables, columns and parameters. */
+export const RESERVED = "__dask_";
+
+/** In a shuffle: the column with the number of the partition that a row goes to. */
+export const TARGET = `${RESERVED}target`;
+
+/** The names of the two sides of a join. */
+export const SIDES = [`${RESERVED}left`, `${RESERVED}right`] as const;
+
+const TYPES = {
+  string: "VARCHAR",
+  number: "DOUBLE",
+  bigint: "BIGINT",
+  boolean: "BOOLEAN",
+  date: "TIMESTAMP",
+  int32: "INTEGER",
+  day: "DATE",
+  "timestamp(us)": "TIMESTAMP",
+  "timestamp(ns)": "TIMESTAMP_NS",
+  bytes: "BLOB",
+  json: "JSON",
+};
+
+/** Quotes the name of a column. */
+export function identifier(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** Quotes a string. */
+export function literal(text: string): string {
+  return `'${text.replaceAll("'", "''").replaceAll("\0", "' || chr(0) || '")}'`;
+}
+
+/** Returns the form in which DuckDB compares names: it ignores the case of ASCII letters. */
+export function folded(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** Returns the column that `name` means. */
+export function columnOf(schema: Schema, name: string): Column | undefined {
+  return schema.find((column) => folded(column.name) === folded(name));
+}
+
+/** Returns a `select` clause. SQL has no rows without columns, so an empty one gets a placeholder. */
+export function select(items: readonly string[]): Clause {
+  return `select ${items.length > 0 ? items.join(", ") : `true as ${RESERVED}row`}`;
+}
+
+/** Returns the quoted names of some columns. */
+export function namesOf(schema: Schema): string[] {
+  return schema.map(({ name }) => identifier(name));
+}
+
+/** Returns an item of a `select` clause. */
+export function named(expression: string, name: string): string {
+  return `${expression} as ${identifier(name)}`;
+}
+
+/** Returns the query that applies some clauses to the rows of `query`, one after the other. */
+export function applied(query: string, ...clauses: readonly Clause[]): string {
+  return clauses.reduce((input, clause) => `from (${input}) as ${RESERVED}rows ${clause}`, query);
+}
+
+/** Returns the query that joins two others. `clause` begins with `on`. */
+export function joined(left: string, how: JoinKind, right: string, clause: Clause): string {
+  return `from (${left}) as ${SIDES[0]} ${how} join (${right}) as ${SIDES[1]} ${clause}`;
+}
+
+/** Returns a query that has these columns, and no rows. */
+export function emptyQuery(schema: Schema): string {
+  return `${select(schema.map(({ name, type }) => named(`null::${type}`, name)))} limit 0`;
+}
+
+/** Returns the SQL type for a type of the option `columns`. */
+export function sqlTypeOf(type: Declared): string {
+  switch (type.kind) {
+    case "decimal":
+      return `DECIMAL(${type.precision},${type.scale})`;
+    case "list":
+    case "map":
+      return `${sqlTypeOf(type.item)}[]`;
+    case "struct":
+      return `STRUCT(${
+        type.fields.map(({ name, type }) => `${identifier(name)} ${sqlTypeOf(type)}`).join(", ")
+      })`;
+    default:
+      return TYPES[type.kind];
+  }
+}
+
+/** Replaces parts of an SQL type, but not in the quoted names of its fields or the values of its enums. */
+export function replaceInType(type: string, pattern: RegExp, replacement: string): string {
+  return type.split(/("[^"]*"|'[^']*')/).map((part, i) =>
+    i % 2 === 0 ? part.replace(pattern, replacement) : part
+  )
+    .join("");
+}
+
+/** Whether an SQL type, or one within it, matches `pattern`. */
+export function typeHas(type: string, pattern: RegExp): boolean {
+  return replaceInType(type, pattern, "") !== type;
+}

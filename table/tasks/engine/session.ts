@@ -1,0 +1,236 @@
+/**
+ * Gives a task the DuckDB of its thread, and a temporary folder. Tasks take turns, so that each has the
+ * thread's share of the worker: one core, and a part of its memory.
+ */
+
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { DistributedError, messageOf } from "../../../internal/errors.ts";
+import { bytesText } from "../../../internal/units.ts";
+import { doesNotFit } from "../../../runtime/memory/does_not_fit.ts";
+import { taskMemory } from "../../../runtime/memory/task_memory.ts";
+import { currentTask } from "../../../worker/executor/current_task.ts";
+import { makeWorkFolder, removeStaleDirectories } from "../../../worker/memory/scratch_directory.ts";
+import type { Schema, Values } from "../common/contract.ts";
+import { literal, RESERVED } from "../common/sql_text.ts";
+import {
+  type Connection,
+  type DuckDb,
+  type Instance,
+  isGranted,
+  loadDuckDb,
+  missingPermission,
+  type Result,
+  type Type,
+} from "./duckdb.ts";
+import { parameterOf } from "./to_duckdb.ts";
+
+/** An interruption is lost if the query has not begun, so it is repeated at this interval. */
+const INTERRUPT_MS = 20;
+
+const SETTINGS = {
+  threads: "1",
+  autoinstall_known_extensions: "false",
+  autoload_known_extensions: "false",
+  // Temporary files are read once, and a cache would hide a change of the user's.
+  enable_external_file_cache: "false",
+  fsync_mode: "none", // it writes only temporary files
+  // For the text in pieces. DuckDB's own choice takes several times as long for long strings, and saves less.
+  force_compression: "zstd",
+  // The worker measures the memory of its process, so freed memory must return to the system.
+  allocator_flush_threshold: "16MiB",
+  allocator_bulk_deallocation_flush_threshold: "16MiB",
+};
+
+/** Otherwise each machine would use its own time zone. These can't be given when a database is opened. */
+const IN_UTC = ["set global TimeZone = 'UTC'", "set global Calendar = 'gregorian'"];
+
+/** DuckDB has refused a statement, or failed in it. */
+export class QueryError extends DistributedError {
+  constructor(message: string, options?: ErrorOptions) {
+    super("QUERY_FAILED", message, options);
+  }
+}
+
+/** The database that the thread's next task can use. Opening one takes about 20 ms. */
+let idle: Instance | undefined;
+/** Settles when the tasks that came before have ended. */
+let turn: Promise<unknown> = Promise.resolve();
+
+/** Calls `use` when it is this task's turn. Afterwards, nothing of its session remains. */
+export function withSession<T>(values: Values, use: (session: Session) => Promise<T>): Promise<T> {
+  const { signal } = currentTask();
+  const outcome = turn.then(() => runSession(values, signal, use));
+  turn = outcome.then(() => {}, () => {});
+  return outcome;
+}
+
+async function runSession<T>(
+  values: Values,
+  signal: AbortSignal,
+  use: (session: Session) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted();
+  const duckdb = await loadDuckDb();
+  const { bytes, directory, diskBytes } = taskMemory.nativeShare();
+  const parent = scratchDirectory(directory);
+  // A thread that was ended in a query has left its folder behind.
+  if (idle === undefined) await removeStaleDirectories(parent);
+  await using folder = await makeWorkFolder(parent);
+  const isNew = idle === undefined;
+  const instance = idle ?? await duckdb.DuckDBInstance.create(":memory:", settingsFor(bytes, diskBytes));
+  idle = undefined;
+  const connection = await instance.connect();
+  const session = new Session({ duckdb, instance, connection, folder: folder.path, values, signal });
+  let interrupts: ReturnType<typeof setInterval> | undefined;
+  const interrupt = () => void (interrupts = setInterval(() => connection.interrupt(), INTERRUPT_MS));
+  signal.addEventListener("abort", interrupt);
+  try {
+    const spill = join(folder.path, "spill");
+    await session.script([`set global temp_directory = ${literal(spill)}`, ...isNew ? IN_UTC : []]);
+    const result = await use(session);
+    await session.detachAll();
+    // Once it has spilled, a database can't change its temporary folder.
+    if (!existsSync(spill)) idle = instance;
+    return result;
+  } finally {
+    signal.removeEventListener("abort", interrupt);
+    clearInterval(interrupts);
+    connection.closeSync();
+    if (idle === undefined) instance.closeSync();
+  }
+}
+
+function settingsFor(bytes: number, diskBytes: number | undefined): Record<string, string> {
+  const disk = diskBytes === undefined ? {} : { max_temp_directory_size: `${Math.floor(diskBytes)}B` };
+  return { ...SETTINGS, memory_limit: `${Math.floor(bytes)}B`, ...disk };
+}
+
+let systemDirectory: string | undefined;
+
+/** Returns the worker's local directory, or else the system's temporary one. */
+function scratchDirectory(ofWorker: string | undefined): string {
+  if (ofWorker !== undefined && isGranted({ name: "write", path: ofWorker })) return ofWorker;
+  if (!isGranted({ name: "write" })) {
+    throw missingPermission("needs a temporary folder, such as the worker's --local-directory", "write");
+  }
+  if (systemDirectory === undefined) {
+    const probe = Deno.makeTempDirSync(); // `os.tmpdir` would need another permission
+    Deno.removeSync(probe);
+    systemDirectory = dirname(probe);
+  }
+  return systemDirectory;
+}
+
+interface Parts {
+  readonly duckdb: DuckDb;
+  readonly instance: Instance;
+  readonly connection: Connection;
+  readonly folder: string;
+  readonly values: Values;
+  readonly signal: AbortSignal;
+}
+
+/** One task's use of DuckDB. Its methods throw a {@linkcode QueryError}, or the reason of a cancellation. */
+export class Session {
+  readonly duckdb: DuckDb;
+  readonly instance: Instance;
+  readonly connection: Connection;
+  readonly #folder: string;
+  readonly #values: Values;
+  readonly #signal: AbortSignal;
+  readonly #attached = new Set<string>();
+  #names = 0;
+
+  constructor({ duckdb, instance, connection, folder, values, signal }: Parts) {
+    this.duckdb = duckdb;
+    this.instance = instance;
+    this.connection = connection;
+    this.#folder = folder;
+    this.#values = values;
+    this.#signal = signal;
+  }
+
+  /** Returns a new name for a table. */
+  newName(): string {
+    return `${RESERVED}table_${this.#names++}`;
+  }
+
+  /** Returns a new path in the task's folder. */
+  newPath(): string {
+    return join(this.#folder, `file_${this.#names++}`);
+  }
+
+  /** Runs one statement, which may have parameters, and returns its rows as the binding's values. */
+  async rows(sql: string): Promise<unknown[][]> {
+    using result = await this.#run(sql);
+    return await result.getRows();
+  }
+
+  /** Runs statements that have no parameters. */
+  async script(statements: readonly string[]): Promise<void> {
+    if (statements.length === 0) return;
+    using _ = await this.#explained(() => this.connection.run(statements.join(";\n")));
+  }
+
+  /** Returns the columns of a query, without running it. */
+  async describe(query: string): Promise<Schema> {
+    return (await this.rows(`describe ${query}`)).map(([name, type]) => ({
+      name: `${name}`,
+      type: `${type}`,
+    }));
+  }
+
+  /** Returns the binding's form of some SQL types. */
+  async typesOf(types: readonly string[]): Promise<Type[]> {
+    if (types.length === 0) return [];
+    using result = await this.#run(`select ${types.map((type) => `null::${type}`).join(", ")} limit 0`);
+    return result.columnTypes();
+  }
+
+  /** Opens database files until the session ends, and returns their names. */
+  async attach(paths: readonly string[], options: string): Promise<string[]> {
+    const names = paths.map(() => this.newName());
+    await this.script(paths.map((path, i) => `attach ${literal(path)} as ${names[i]} (${options})`));
+    for (const name of names) this.#attached.add(name);
+    return names;
+  }
+
+  /** Closes a database file, which is then complete. */
+  async detach(name: string): Promise<void> {
+    this.#attached.delete(name);
+    await this.script([`detach ${name}`]);
+  }
+
+  async detachAll(): Promise<void> {
+    await this.script(Array.from(this.#attached, (name) => `detach ${name}`));
+    this.#attached.clear();
+  }
+
+  #run(sql: string): Promise<Result> {
+    return this.#explained(async () => {
+      if (!sql.includes(`$${RESERVED}`)) return await this.connection.run(sql);
+      using statement = await this.connection.prepare(sql);
+      for (let index = 1; index <= statement.parameterCount; index++) {
+        const { value, type } = parameterOf(this.duckdb, this.#values[statement.parameterName(index)]);
+        statement.bindValue(index, value, type);
+      }
+      return await statement.run();
+    });
+  }
+
+  async #explained<T>(call: () => Promise<T>): Promise<T> {
+    this.#signal.throwIfAborted();
+    try {
+      return await call();
+    } catch (cause) {
+      this.#signal.throwIfAborted();
+      // The rest quotes the generated query, or suggests settings that users don't have.
+      const [message = ""] = messageOf(cause).split(/\s*\n(?:LINE \d+:|Possible solutions:)/, 1);
+      if (!message.startsWith("Out of Memory Error")) throw new QueryError(message, { cause });
+      const { bytes, limit } = taskMemory.nativeShare();
+      const need = `DuckDB gets ${bytesText(bytes)} in each thread, and says "${message}"`;
+      throw doesNotFit("One partition or group of a Table", need, limit);
+    }
+  }
+}

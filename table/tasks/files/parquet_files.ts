@@ -1,0 +1,175 @@
+/**
+ * Lets DuckDB read the splits of Parquet files. It opens local files itself. Of any other file, the needed
+ * bytes are copied to their places in a sparse temporary file.
+ */
+
+import { open } from "node:fs/promises";
+import { sep } from "node:path";
+import { mapConcurrently } from "../../../formats/common/concurrency.ts";
+import type { Source, Split } from "../../../formats/common/format.ts";
+import { BadFileError } from "../../../formats/common/reader.ts";
+import { ParquetFile } from "../../../formats/parquet/parquet_file.ts";
+import type { Detail, ParquetLayout } from "../../../formats/parquet/parquet_reader.ts";
+import { sourceFiles } from "../../../formats/source_files.ts";
+import { type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
+import type { Column, Schema } from "../common/contract.ts";
+import { emptyQuery, identifier, literal, named, replaceInType, select } from "../common/sql_text.ts";
+import { QueryError, type Session } from "../engine/session.ts";
+import { constantOf, pathColumnsOf } from "./path_columns.ts";
+
+/** DuckDB's name for the position of a row in its file. */
+const ROW_NUMBER = "file_row_number";
+/** Unneeded bytes are fetched too, up to this many in a row: a request costs more. */
+const GAP_BYTES = 128 * 1024;
+
+/** Which parts of a file a query reads. */
+interface Extent extends Pick<Split, "start" | "end"> {
+  readonly columns: readonly string[];
+}
+
+/** Returns the columns of all files, in types that hold the values of each. */
+export async function parquetSchema(
+  session: Session,
+  source: Source,
+  splits: readonly Split[],
+): Promise<Schema> {
+  const storage = new Storage(source.options);
+  if (splits.length === 0) {
+    const [first] = await sourceFiles(storage, source);
+    return first === undefined ? [] : await describeFile(session, storage, first.file);
+  }
+  const kinds = new Map(
+    splits.map((split) => [JSON.stringify([detailOf(split).schema, split.layout]), split]),
+  );
+  const types = new Map(
+    layoutOf(splits[0] as Split).map(({ name }) => [name, { filled: new Set<string>(), empty: "VARCHAR" }]),
+  );
+  for (const split of kinds.values()) {
+    const stored = await describeFile(session, storage, split.file);
+    for (const { name, column, isEmpty } of layoutOf(split)) {
+      const [found, known] = [stored.find(({ name }) => name === column), types.get(name)];
+      if (column === undefined || known === undefined) continue;
+      // DuckDB renames a column whose name it can't use.
+      if (found === undefined || (column.toLowerCase() === ROW_NUMBER)) {
+        const reason = `a Table can't read the column ${
+          identifier(column)
+        }. Read the file as a Bag, and use fromBag.`;
+        throw new BadFileError(split.file, undefined, reason);
+      }
+      if (isEmpty) known.empty = found.type;
+      else known.filled.add(found.type);
+    }
+  }
+  const schema: Column[] = [];
+  for (const [name, { filled, empty }] of types) {
+    schema.push({
+      name,
+      type: filled.size > 1 ? await commonType(session, [...filled]) : [...filled][0] ?? empty,
+    });
+  }
+  return schema;
+}
+
+/** Returns the query for the columns `schema` of a split. */
+export async function parquetQuery(session: Session, split: Split, schema: Schema): Promise<string> {
+  const [{ file, start, end }, constants] = [split, pathColumnsOf(split)];
+  const stored = new Map(
+    layoutOf(split).map(({ name, column, isEmpty }) => [name, isEmpty ? undefined : column]),
+  );
+  const columns = schema.flatMap(({ name }) => stored.get(name) ?? []);
+  const items = schema.map(({ name, type }) => {
+    const column = stored.get(name);
+    return named(
+      column === undefined ? constantOf(constants.get(name), type) : `file.${identifier(column)}::${type}`,
+      name,
+    );
+  });
+  const path = await localPath(session, new Storage(split.options), file, { start, end, columns });
+  return `${select(items)} from ${
+    reader(path)
+  } as file where file.${ROW_NUMBER} >= ${start} and file.${ROW_NUMBER} < ${end}`;
+}
+
+/** Throws if a file is not the one that was listed. DuckDB does not know which that was. */
+export async function checkUnchanged({ file, options, format }: Split): Promise<void> {
+  if (format === "parquet" && schemeOf(file.url) === undefined) {
+    await new Storage(options).readBytes(file, 0, 1);
+  }
+}
+
+async function describeFile(session: Session, storage: Storage, file: FileInfo): Promise<Schema> {
+  const path = await localPath(session, storage, file, { start: 0, end: 0, columns: [] });
+  try {
+    return await session.describe(`from ${reader(path)}`);
+  } catch (cause) {
+    if (!(cause instanceof QueryError)) throw cause;
+    const reason = `DuckDB can't read it (${cause.message}). Read it as a Bag, and use fromBag.`;
+    throw new BadFileError(file, undefined, reason, { cause });
+  }
+}
+
+async function commonType(session: Session, types: readonly string[]): Promise<string> {
+  // Beside a FLOAT, integers would become FLOATs, which have 7 digits.
+  const queries = types.map((type) =>
+    `(${emptyQuery([{ name: "a", type: replaceInType(type, /\bFLOAT\b/g, "DOUBLE") }])})`
+  );
+  return ((await session.describe(queries.join(" union all by name ")))[0] as Column).type;
+}
+
+function reader(path: string): string {
+  return `read_parquet(${literal(path)}, hive_partitioning = false)`;
+}
+
+async function localPath(
+  session: Session,
+  storage: Storage,
+  file: FileInfo,
+  extent: Extent,
+): Promise<string> {
+  // DuckDB would take these characters for a glob.
+  if (schemeOf(file.url) === undefined && !/[*?[\\]/.test(file.url.replaceAll(sep, "/"))) return file.url;
+  const ranges = neededRanges(await ParquetFile.open(storage, file), file.size, extent);
+  const path = session.newPath();
+  await using copy = await open(path, "wx");
+  await mapConcurrently(ranges, async ([start, end]) => {
+    for await (const chunk of storage.read(file, start, end)) {
+      for (let done = 0; done < chunk.length;) {
+        done += (await copy.write(chunk, done, undefined, start + done)).bytesWritten;
+      }
+      start += chunk.length;
+    }
+  });
+  return path;
+}
+
+/** Returns all of a file but the column chunks that are not needed. So it has the footer and any indexes. */
+function neededRanges(
+  { metadata }: ParquetFile,
+  size: number,
+  { start, end, columns }: Extent,
+): [number, number][] {
+  const gaps: [number, number][] = [];
+  let first = 0;
+  for (const group of metadata.row_groups) {
+    const isRead = first < end && first + Number(group.num_rows) > start;
+    first += Number(group.num_rows);
+    for (const { meta_data: chunk } of group.columns) {
+      if (chunk === undefined || (isRead && columns.includes(chunk.path_in_schema[0] ?? ""))) continue;
+      const offset = Number(chunk.dictionary_page_offset || chunk.data_page_offset);
+      const [last, chunkEnd] = [gaps.at(-1), offset + Number(chunk.total_compressed_size)];
+      if (last?.[1] === offset) last[1] = chunkEnd;
+      else gaps.push([offset, chunkEnd]);
+    }
+  }
+  const bounds = gaps.filter(([from, to]) => to - from > GAP_BYTES).sort(([a], [b]) => a - b).flat();
+  const all = [0, ...bounds, size];
+  return Array.from({ length: all.length / 2 }, (_, i) => [all[2 * i] as number, all[2 * i + 1] as number]);
+}
+
+function layoutOf({ layout }: Split): ParquetLayout {
+  return layout as ParquetLayout;
+}
+
+function detailOf({ detail }: Split): Detail {
+  return detail as Detail;
+}

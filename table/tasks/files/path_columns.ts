@@ -1,0 +1,46 @@
+/** The columns that a file's path gives to all its rows: folders such as `year=2024/`, and `includePath`. */
+
+import type { Source, Split } from "../../../formats/common/format.ts";
+import { displayUrl } from "../../../storage/storage.ts";
+import type { Column, Schema } from "../common/contract.ts";
+import { literal } from "../common/sql_text.ts";
+
+const DAY_MS = 86_400_000;
+const TYPES: Readonly<Record<string, string>> = { number: "DOUBLE", bigint: "BIGINT", boolean: "BOOLEAN" };
+
+/** Returns the values of these columns for a split, by name. */
+export function pathColumnsOf({ fromFolders = {}, options, file }: Split): Map<string, unknown> {
+  const [values, name] = [new Map(Object.entries(fromFolders)), pathName(options)];
+  return name === undefined ? values : values.set(name, displayUrl(file.url));
+}
+
+/** Adds the columns that only paths have to those of the files. */
+export function withPathColumns(own: Schema, { options }: Source, splits: readonly Split[]): Schema {
+  const values = Map.groupBy(
+    splits.flatMap(({ fromFolders = {} }) => Object.entries(fromFolders)),
+    ([name]) => name,
+  );
+  for (const { name } of own) values.delete(name);
+  const added = Array.from(
+    values,
+    ([name, all]): Column => ({ name, type: typeOf(all.map(([, value]) => value)) }),
+  );
+  const name = pathName(options);
+  return [...own, ...added, ...name === undefined ? [] : [{ name, type: "VARCHAR" }]];
+}
+
+/** Returns the SQL for a value of such a column. */
+export function constantOf(value: unknown, type: string): string {
+  if (value === null || value === undefined) return `null::${type}`;
+  return `(${literal(value instanceof Date ? value.toISOString().slice(0, -1) : String(value))})::${type}`;
+}
+
+function pathName({ includePath = false }: Source["options"]): string | undefined {
+  return includePath === false ? undefined : includePath === true ? "path" : includePath;
+}
+
+function typeOf(values: readonly unknown[]): string {
+  const present = values.filter((value) => value !== null);
+  if (!(present[0] instanceof Date)) return TYPES[typeof present[0]] ?? "VARCHAR";
+  return present.every((date) => Number(date) % DAY_MS === 0) ? "DATE" : "TIMESTAMP";
+}

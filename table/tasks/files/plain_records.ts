@@ -1,0 +1,166 @@
+/**
+ * Describes the *plain* records of CSV and NDJSON: those that DuckDB is known to read as a Bag does. Outside
+ * of them it is more lenient: it reads `2.6` as the integer 3, `1_0` as 10, and a blank row as data.
+ */
+
+import { parseType } from "../../../formats/common/columns.ts";
+import type { ReadCsvOptions, Split } from "../../../formats/common/format.ts";
+import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
+import type { CsvColumn, CsvLayout } from "../../../formats/csv/csv_layout.ts";
+import { identifier, literal, sqlTypeOf } from "../common/sql_text.ts";
+
+/** How DuckDB reads the plain records of a split. */
+export interface PlainReader {
+  /** The source of a regular expression for one record, with its line end. */
+  readonly record: string;
+  /** The SQL for each column that the records have, by name. */
+  readonly columns: ReadonlyMap<string, string>;
+  /** Returns what follows `from` in the query of a file that has only such records. */
+  from(path: string): string;
+}
+
+const r = String.raw;
+/** Integers that a double holds exactly, decimals, and exponents far from overflow. */
+const NUMBER = r`-?(?:0|[1-9]\d{0,14})(?:\.\d{1,20})?(?:[eE][+-]?\d\d?)?`;
+const LEAP_YEAR = r`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|[2468][048]00)`;
+const DAY = r`(?!0000)(?:\d{4}-(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|` +
+  r`(?:0[13578]|1[02])-31)|${LEAP_YEAR}-02-29)`;
+/** A `Date` has no digits beyond milliseconds. */
+const TIMESTAMP = r`${DAY}(?:[T ](?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,3}0{0,3})?Z?)?`;
+
+const CSV_VALUES = {
+  number: NUMBER,
+  bigint: r`-?\d{1,18}`,
+  boolean: "(?:true|false|True|False|TRUE|FALSE|[01])",
+  date: TIMESTAMP,
+};
+
+const JSON_STRING = r`"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*"`;
+const JSON_VALUES: Partial<Record<Declared["kind"], string>> = {
+  string: JSON_STRING,
+  number: NUMBER,
+  bigint: r`-?(?:0|[1-9]\d{0,17})`,
+  int32: r`-?(?:0|[1-9]\d{0,8})`,
+  boolean: "(?:true|false)",
+  date: `"${TIMESTAMP}"`,
+  day: `"${DAY}"`,
+};
+const JSON_SCALAR = r`${JSON_STRING}|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d\d?)?|true|false|null`;
+/** The nesting up to which the values of other properties are plain. */
+const JSON_DEPTH = 3;
+
+/** Returns `undefined` if no record of this split is plain. */
+export function plainReader(split: Split): PlainReader | undefined {
+  return split.format === "csv" ? plainCsv(split.layout as CsvLayout, split.options) : plainNdjson(split);
+}
+
+function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | undefined {
+  const { delimiter, quote, escape, newline, width, header, comment, maxRecordSize } = layout;
+  const isUsual = ",;|\t\x01".includes(delimiter) && quote === '"' && escape === '"' && newline === "\n";
+  if (!isUsual || width < 2 || layout.isPadded || layout.isEscaped || options.nulls !== undefined) {
+    return undefined;
+  }
+  const separator = RegExp.escape(delimiter);
+  // DuckDB ignores spaces before an opening quote.
+  const fields = new Array<string>(width).fill(
+    r`(?:[^"${separator}\r\n\0]*|"[^"\r\n\0]*(?:""[^"\r\n\0]*)*")`,
+  );
+  const types = new Array<string>(width).fill("VARCHAR");
+  for (const index of layout.unnamed) fields[index] = "";
+  const columns = new Map<string, string>();
+  for (const column of layout.columns.filter(({ index }) => index >= 0)) {
+    const [{ name, index }, { base, isNullable }] = [column, parseType(column.type)];
+    columns.set(name, base === "string" && !isNullable ? `coalesce(c${index}, '')` : `c${index}`);
+    if (base === "string") continue;
+    const value = csvValue(base, column, options);
+    fields[index] = `(?:${value}|"${value}"${isNullable ? "|" : ""})`;
+    types[index] = sqlTypeOf({ kind: base, isNullable });
+  }
+  // These rows are skipped or refused by a Bag.
+  const others = [
+    r`(?:[^\S\n]|[${separator}"])*\n`,
+    r`\ufeff`,
+    ...comment === "" ? [] : [RegExp.escape(comment)],
+  ];
+  if (header.length > 1 && !layout.isOwn) {
+    others.push(
+      header.map((name) => r`[^\S\n]*"?[^\S\n]*${RegExp.escape(name.replaceAll('"', '""'))}[^\S\n]*"?`).join(
+        separator,
+      ),
+    );
+  }
+  const settings = [
+    `columns = {${types.map((type, index) => `c${index}: '${type}'`).join(", ")}}`,
+    `delim = ${
+      literal(delimiter)
+    }, quote = '"', escape = '"', new_line = '\\n', header = false, auto_detect = false`,
+    `compression = 'none', hive_partitioning = false, max_line_size = ${3 * maxRecordSize}`,
+  ];
+  return {
+    record: `(?!${others.join("|")})${fields.join(separator)}\\n`,
+    columns,
+    from: (path) => `read_csv(${literal(path)}, ${settings.join(", ")})`,
+  };
+}
+
+function csvValue(base: keyof typeof CSV_VALUES, { numbers }: CsvColumn, options: ReadCsvOptions): string {
+  if (base === "date" && options.dateFormat !== undefined) return "(?!)";
+  const hasPoints = (numbers.decimal ?? options.decimal) === ".";
+  return base === "number" && !hasPoints ? r`-?\d{1,15}` : CSV_VALUES[base];
+}
+
+function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader | undefined {
+  const fields = declaredFields(options.columns ?? {}).filter(({ name }) =>
+    !Object.hasOwn(fromFolders, name)
+  );
+  if (fields.length === 0 || (layout as CsvLayout).newline !== "\n") return undefined;
+  // A row's own property wins over its folder, and `includePath` must not replace one.
+  const { includePath = false } = options;
+  const absent = [
+    ...Object.keys(fromFolders),
+    ...includePath === false ? [] : [includePath === true ? "path" : includePath],
+  ];
+  const members = fields.map(({ name, type }) => `${keyOf(name)}: ?${jsonValue(type)}`);
+  const known = [...fields.map(({ name }) => name), ...absent].map(keyOf).join("|");
+  members.push(r`(?!${known})"[^"\\\0-\x1f]*": ?${anyJson(JSON_DEPTH)}`);
+  const types = fields.map(({ name, type }) => `${identifier(name)}: ${literal(sqlTypeOf(type))}`);
+  const settings = `columns = {${types.join(", ")}}, format = 'newline_delimited', records = true, ` +
+    "compression = 'uncompressed', hive_partitioning = false";
+  return {
+    record: `${sequence("{", members.join("|"), "}")}\\n`,
+    columns: new Map(fields.map(({ name }) => [name, `file.${identifier(name)}`])),
+    from: (path) => `read_json(${literal(path)}, ${settings}) as file where ${allPresent(fields)}`,
+  };
+}
+
+/** Returns a condition that fails the query if a row lacks a property that it needs. */
+function allPresent(fields: readonly Field<Declared>[]): string {
+  const missing = fields.filter(({ type }) => !type.isNullable).map(({ name }) =>
+    `file.${identifier(name)} is null`
+  );
+  return `case when ${["false", ...missing].join(" or ")} then error('A property is missing') else true end`;
+}
+
+function keyOf(name: string): string {
+  return RegExp.escape(JSON.stringify(name));
+}
+
+function jsonValue(type: Declared): string {
+  const value = type.kind === "list"
+    ? sequence("[", jsonValue(type.item), "]")
+    : JSON_VALUES[type.kind] ?? "(?!)";
+  return type.isNullable ? `(?:${value}|null)` : value;
+}
+
+function anyJson(depth: number): string {
+  if (depth === 0) return `(?:${JSON_SCALAR})`;
+  const inner = anyJson(depth - 1);
+  return `(?:${JSON_SCALAR}|${sequence("[", inner, "]")}|${sequence("{", `${JSON_STRING}: ?${inner}`, "}")})`;
+}
+
+/** Returns an expression for items in brackets, with commas between them. */
+function sequence(open: string, item: string, close: string): string {
+  return r`\x${open.charCodeAt(0).toString(16)}(?:(?:${item})(?:, ?(?![\]}])|(?=[\]}])))*\x${
+    close.charCodeAt(0).toString(16)
+  }`;
+}

@@ -1,0 +1,139 @@
+/**
+ * Reads the splits of CSV and NDJSON files. DuckDB can't read a range of bytes, so a split is copied to a
+ * temporary file. If one of its records is not plain (`plain_records.ts`), the Bag's reader takes the split.
+ */
+
+import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { checkTask } from "../../../collection/tasks/checks.ts";
+import type { Source, Split } from "../../../formats/common/format.ts";
+import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
+import { BadFileError } from "../../../formats/common/reader.ts";
+import { TextSplit } from "../../../formats/common/text_split.ts";
+import { BadRowError } from "../../../formats/common/writer.ts";
+import { type CsvLayout, csvLayout } from "../../../formats/csv/csv_layout.ts";
+import { csvFinderOf } from "../../../formats/csv/csv_reader.ts";
+import { lineFinderOf } from "../../../formats/lines.ts";
+import { readSplit } from "../../../formats/read.ts";
+import { sourceFiles } from "../../../formats/source_files.ts";
+import { Storage } from "../../../storage/storage.ts";
+import type { Schema } from "../common/contract.ts";
+import { applied, identifier, named, select, sqlTypeOf } from "../common/sql_text.ts";
+import { storeRows } from "../engine/rows.ts";
+import type { Session } from "../engine/session.ts";
+import { constantOf, pathColumnsOf } from "./path_columns.ts";
+import { plainReader } from "./plain_records.ts";
+
+const UTF8 = new TextEncoder();
+
+/** The numbers of bad and good rows in a split. */
+export type Counts = [bad: number, good: number];
+
+/** Returns the columns that the options declare, or else those of the CSV files' headers. */
+export async function textSchema(source: Source, splits: readonly Split[]): Promise<Schema> {
+  const { options } = source;
+  let layout = splits[0]?.layout;
+  if (layout === undefined && options.columns === undefined) {
+    const storage = new Storage(options);
+    const [first] = await sourceFiles(storage, source);
+    const request = { storage, options, blockSize: Infinity, firstLayout: undefined, folderColumns: [] };
+    layout = first && await csvLayout({ ...request, ...first });
+  }
+  return fieldsOf({ options, layout }).map(({ name, type }) => ({ name, type: sqlTypeOf(type) }));
+}
+
+/**
+ * Returns the query for the columns `schema` of a split, or `undefined` if it has a record that is not plain.
+ */
+export async function plainQuery(
+  session: Session,
+  split: Split,
+  schema: Schema,
+  counts: Counts,
+): Promise<string | undefined> {
+  const reader = plainReader(split);
+  if (reader === undefined) return undefined;
+  const path = session.newPath();
+  const lines = await copyRecords(split, new RegExp(`(?:${reader.record})*`, "y"), path);
+  if (lines === undefined) return void rmSync(path);
+  counts[1] = lines;
+  const constants = pathColumnsOf(split);
+  // Without `columns`, a column that only other files have is empty.
+  const missing = split.options.columns === undefined ? "" : null;
+  const items = schema.map(({ name, type }) =>
+    named(
+      reader.columns.get(name) ?? constantOf(constants.has(name) ? constants.get(name) : missing, type),
+      name,
+    )
+  );
+  return `${select(items)} from ${reader.from(path)}`;
+}
+
+/** Like {@linkcode plainQuery}, for any split. It takes several times as long. */
+export async function generalQuery(
+  session: Session,
+  split: Split,
+  schema: Schema,
+  counts: Counts,
+): Promise<string> {
+  const fields = fieldsOf(split).filter(({ name }) => schema.some((column) => column.name === name));
+  const batches = async function* () {
+    for await (const batch of readSplit(split, () => void counts[0]++)) {
+      counts[1] += batch.length;
+      yield batch;
+    }
+  };
+  const stored = await storeRows(session, fields, batches()).catch((cause) => {
+    if (!(cause instanceof BadRowError)) throw cause;
+    throw new BadFileError(split.file, undefined, `${cause.message} Or read the file as a Bag.`, { cause });
+  });
+  const constants = pathColumnsOf(split);
+  const items = schema.map(({ name, type }) =>
+    fields.some((field) => field.name === name)
+      ? identifier(name)
+      : named(constantOf(constants.get(name), type), name)
+  );
+  return applied(stored, select(items));
+}
+
+function fieldsOf({ options, layout }: Pick<Split, "options" | "layout">): Field<Declared>[] {
+  if (options.columns !== undefined) return declaredFields(options.columns);
+  const columns = (layout as CsvLayout | undefined)?.columns ?? [];
+  return columns.map(({ name }) => ({ name, type: { kind: "string", isNullable: true } }));
+}
+
+/**
+ * Copies the text of a split to `path`, as UTF-8 with LF, while `records` matches all of it. Returns
+ * `undefined` if it does not, and else the number of lines if bad rows are counted.
+ */
+async function copyRecords(split: Split, records: RegExp, path: string): Promise<number | undefined> {
+  const finder = split.format === "csv" ? csvFinderOf(split) : lineFinderOf(split);
+  const isCounting = split.options.badRows === "skip";
+  let [lines, buffer] = [0, new Uint8Array(0)];
+  const copy = openSync(path, "wx");
+  try {
+    for await (const piece of new TextSplit(new Storage(split.options), split, finder).pieces()) {
+      checkTask();
+      const text = piece.includes("\r") ? piece.replaceAll("\r\n", "\n") : piece;
+      if (!text.isWellFormed() || !matchesAll(records, text)) return undefined;
+      if (isCounting) lines += text.split("\n").length - 1;
+      if (buffer.length < 3 * text.length) buffer = new Uint8Array(3 * text.length);
+      writeFileSync(copy, buffer.subarray(0, UTF8.encodeInto(text, buffer).written));
+    }
+    return lines;
+  } catch (error) {
+    // Only the Bag's reader counts lines, which the message should have.
+    if (error instanceof BadFileError) return undefined;
+    throw error;
+  } finally {
+    closeSync(copy);
+  }
+}
+
+function matchesAll(records: RegExp, text: string): boolean {
+  records.lastIndex = 0;
+  try {
+    return records.test(text) && records.lastIndex === text.length;
+  } catch {
+    return false; // a line of several megabytes can exhaust the stack of a regular expression
+  }
+}

@@ -1,0 +1,150 @@
+/** Writes the rows of a pass as files. DuckDB encodes Parquet, and the Bag's writers encode text. */
+
+import { createReadStream, readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { ColumnValues, Destination, Part, PartFile } from "../../formats/common/format.ts";
+import { folderOf } from "../../formats/hive.ts";
+import { splitUrl } from "../../formats/manifest.ts";
+import { checkOwner } from "../../formats/output_folder.ts";
+import { partName, stagedUrl, writePart, writeSingleFile } from "../../formats/write.ts";
+import { joinUrl, Storage } from "../../storage/storage.ts";
+import type { Schema } from "./common/contract.ts";
+import { identifier, literal, named, replaceInType, RESERVED, select } from "./common/sql_text.ts";
+import { writeDatabase } from "./engine/pieces.ts";
+import { rowsIn } from "./engine/rows.ts";
+import type { Session } from "./engine/session.ts";
+
+/** With `partitionBy`: the column with the number of a row's folder. */
+const FOLDER = `${RESERVED}folder`;
+
+/** Writes a temporary table as the part at `index`. */
+export async function writeRows(
+  session: Session,
+  table: string,
+  destination: Destination,
+  index: number,
+): Promise<Part> {
+  await checkOwner(destination);
+  const { sink } = destination;
+  const schema = await session.describe(table);
+  if (sink.format !== "parquet") {
+    return await writePart(withColumns(destination, schema), index, textRows(session, table, destination));
+  }
+  const rows = await countOf(session, table);
+  const folderTypes = new Map<string, keyof ColumnValues>();
+  const files: PartFile[] = [];
+  const locals = rows === 0
+    ? []
+    : await encodeParquet(session, table, schema, sink.options.partitionBy, folderTypes);
+  for (const [folder, own] of Map.groupBy(locals, ([folder]) => folder)) {
+    for (const [round, [, local]] of own.entries()) {
+      const path = folder + partName(sink, index, round);
+      files.push(await upload(destination, local, path, joinUrl(sink.path, path)));
+    }
+  }
+  return { files, rows, unseen: [], folderTypes: [...folderTypes] };
+}
+
+/** For `singleFile`: stores the rows of the partition at `index` for {@linkcode writeAllRows}. */
+export async function stageRows(
+  session: Session,
+  table: string,
+  destination: Destination,
+  index: number,
+): Promise<Part> {
+  await checkOwner(destination);
+  const local = await writeDatabase(session, `from ${table}`, { rows: 0, bytes: 0 });
+  const file = await upload(destination, local, `rows/${index}`, destination.sink.path);
+  return { files: [file], rows: 0, unseen: [], folderTypes: [] };
+}
+
+/** Writes a temporary table as the one file of an output, even if it has no rows. */
+export async function writeAllRows(session: Session, table: string, destination: Destination): Promise<Part> {
+  const [{ sink }, schema] = [destination, await session.describe(table)];
+  const [, name] = splitUrl(sink.path);
+  if (sink.format !== "parquet") {
+    return await writeSingleFile(
+      withColumns(destination, schema),
+      name,
+      textRows(session, table, destination),
+    );
+  }
+  const [[, local = ""] = []] = await encodeParquet(session, table, schema);
+  const file = await upload(destination, local, name, sink.path);
+  return { files: [file], rows: await countOf(session, table), unseen: [], folderTypes: [] };
+}
+
+/** Gives a CSV file its header, also if it has no rows, and keeps the order of names such as "2024". */
+function withColumns(destination: Destination, schema: Schema): Destination {
+  const { sink } = destination;
+  if (sink.format !== "csv") return destination;
+  return {
+    ...destination,
+    sink: { ...sink, options: { ...sink.options, columns: schema.map(({ name }) => name) } },
+  };
+}
+
+function textRows(session: Session, table: string, { sink }: Destination): AsyncIterable<unknown[]> {
+  return rowsIn(session, table, (name) => sink.options.partitionBy?.includes(name) ? "values" : "text");
+}
+
+/**
+ * Writes temporary Parquet files. Returns the folder of each in the output, such as `year=2024/`, and its
+ * path.
+ */
+async function encodeParquet(
+  session: Session,
+  table: string,
+  schema: Schema,
+  partitionBy: readonly string[] = [],
+  folderTypes = new Map<string, keyof ColumnValues>(),
+): Promise<[folder: string, path: string][]> {
+  // DuckDB would write these as doubles. A sum of integers is one.
+  const items = schema.filter(({ name }) => !partitionBy.includes(name))
+    .map(({ name, type }) =>
+      named(`${identifier(name)}::${replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)")}`, name)
+    );
+  const path = session.newPath();
+  if (partitionBy.length === 0) {
+    await session.script([`copy (${select(items)} from ${table}) to ${literal(path)} (format parquet)`]);
+    return [["", path]];
+  }
+  const [folders, keys] = [session.newName(), [...new Set(partitionBy)].map(identifier)];
+  const matches = keys.map((key) => `${table}.${key} is not distinct from ${folders}.${key}`).join(" and ");
+  await session.script([
+    `create temp table ${folders} as select *, (row_number() over ())::integer as ${FOLDER}
+      from (select distinct ${keys.join(", ")} from ${table})`,
+    `copy (${select([...items, FOLDER])} from ${table} join ${folders} on ${matches} order by ${table}.rowid)
+      to ${literal(path)} (format parquet, partition_by (${FOLDER}))`,
+  ]);
+  const files: [string, string][] = [];
+  for await (const rows of rowsIn(session, folders)) {
+    for (const row of rows) {
+      const names = partitionBy.map((name) => {
+        const [folder, type] = folderOf(name, row[name]);
+        if (type !== undefined) folderTypes.set(name, type);
+        return `${folder}/`;
+      });
+      const local = join(path, `${FOLDER}=${row[FOLDER]}`);
+      for (const file of readdirSync(local).sort()) files.push([names.join(""), join(local, file)]);
+    }
+  }
+  return files;
+}
+
+/** @param like The file that it will replace. */
+async function upload(
+  destination: Destination,
+  local: string,
+  path: string,
+  like: string,
+): Promise<PartFile> {
+  await new Storage(destination.sink.options).write(stagedUrl(destination, path), createReadStream(local), {
+    like,
+  });
+  return { path, escaped: 0, needsManifest: false, columns: undefined };
+}
+
+async function countOf(session: Session, table: string): Promise<number> {
+  return Number((await session.rows(`select count(*) from ${table}`))[0]?.[0]);
+}
