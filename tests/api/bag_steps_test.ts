@@ -223,7 +223,7 @@ test("A timeout aborts the signal of its row alone, and ends a call that ignores
     async (kind) => {
       const { signal } = currentTask();
       if (kind === "listens") await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      else await sleep(kind === "deaf" ? 1e7 : kind === "slow" ? 900 : 0);
+      else await (kind === "deaf" ? new Promise(() => {}) : sleep(kind === "slow" ? 900 : 0));
       return `${kind} ${signal.aborted}`;
     },
     { concurrency: 2, timeout: "1s", onFailedRow: (row) => failed.push(row) },

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Page } from "playwright-core";
+import { from } from "../../bag.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
@@ -194,6 +195,20 @@ async function cancelJob(address: string, security: Security, job: string): Prom
   await using comm = await connect(address, await loadCommOptions(security, "client"));
   await call(comm, SCHEDULER_OPERATIONS.cancel_job, { job });
 }
+
+Deno.test("The dashboard shows the rows of a Bag's steps, in the overview and on the job's page", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, problems, address, security } = await openEmpty(stack);
+  stack.use(await Worker.start(address, { nthreads: 1, security }));
+  await using client = await Client.connect(address, { security, name: "summaries" });
+  const summarise = (x: number) => x % 100 === 0 ? Promise.reject(new Error("no")) : x;
+  await from(client, Array(1500).keys()).map(summarise, { concurrency: 9, onFailedRow() {} }).count();
+  const cells = (view: string) => `${view} [aria-label="Rows by step"] td:nth-child(-n+3)`;
+  await shows(page, cells("#progress"), ["summarise", "1,485", "15"]);
+  await page.locator("#progress").getByRole("link", { name: "summaries" }).click();
+  await shows(page, cells("#job-view"), ["summarise", "1,485", "15"]);
+  assertEquals([await unaccessible(page), problems], [[], []]);
+});
 
 Deno.test("The dashboard shows the final state of a local program, also in a hidden tab", async () => {
   await using witness = new Witness();
