@@ -156,6 +156,7 @@ export abstract class Cluster implements AsyncDisposable {
    * console.log(await client.submit((x: number) => x + 1, 1).result()); // 2
    * ```
    *
+   * @throws {TypeError} If a {@linkcode SlurmCluster} gets no `maximum`.
    * @throws {RangeError} If the limits contradict each other, or a time is too short.
    * @throws {DistributedError} If the cluster can't start workers, or is closed.
    */

@@ -10,19 +10,17 @@ import { getLogger } from "../runtime/config/logging.ts";
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
-import { Scheduler } from "../scheduler/scheduler.ts";
-import { Security } from "../security/security.ts";
 import { Cluster } from "./cluster.ts";
 import { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
-import { remoteTask } from "../launcher/remote_messages.ts";
 import { quietness } from "../launcher/silence_logs.ts";
-import { slurm, SLURM_PROGRAMS } from "../launcher/slurm/commands.ts";
+import { SLURM_PROGRAMS, SlurmCommands } from "../launcher/slurm/commands.ts";
 import { describeLog, logPath } from "../launcher/slurm/job_log.ts";
 import { JobQueue } from "../launcher/slurm/job_queue.ts";
-import { jobScript } from "../launcher/slurm/job_script.ts";
+import { directivesOf, jobScript } from "../launcher/slurm/job_script.ts";
 import { HIDDEN_TASK_LINE, taskLine } from "../launcher/slurm/job_task.ts";
+import type { JobTokens } from "../launcher/slurm/job_tokens.ts";
 import { jobRequestOf, type SlurmClusterOptions } from "../launcher/slurm/options.ts";
-import type { StartWorker } from "../launcher/spec.ts";
+import type { ClusterRole, StartWorker } from "../launcher/spec.ts";
 import { checkMayRun } from "../launcher/ssh.ts";
 
 const logger = getLogger("distributed.deploy");
@@ -68,9 +66,9 @@ export class SlurmCluster extends Cluster {
     // With a list of programs, Deno would keep `LD_LIBRARY_PATH` from the jobs, and restrict `--allow-write`.
     for (const program of SLURM_PROGRAMS) checkMayRun(program, "--allow-run");
     const config = clusterConfig(configOf(options.config));
-    // There is no option for other certificates: Slurm may keep a script long after its job has ended, and
-    // the key in it must be worthless by then.
-    const security = await Security.temporary();
+    // Loaded lazily, as the scheduler is, because most programs that import this package need neither.
+    const tokens = await (await import("../launcher/slurm/job_tokens.ts")).JobTokens.make();
+    const slurm = new SlurmCommands(directivesOf(request), systemClock);
     const shown = jobScript(request, HIDDEN_TASK_LINE);
 
     const owned = new AsyncDisposableStack();
@@ -84,25 +82,35 @@ export class SlurmCluster extends Cluster {
         logOf: (id) => describeLog(logPath(request.logDirectory, id)),
       }),
     );
-    const worker: StartWorker = async (scheduler, { name, signal }) => {
+    const worker: StartWorker = (scheduler, { name, signal }) => {
       const workerOptions = { nthreads: request.cores, deathTimeout: "60s", ...options.workerOptions, name };
-      const role = { role: "worker", scheduler, options: workerOptions } as const;
-      const task = await remoteTask({ role, security, config, silenceLogs: false });
-      const denoFlags = options.remoteFlags ?? [];
-      const script = jobScript(request, taskLine({ ...task, interface: options.interface, denoFlags }));
-      return await jobs.submit(name, script, signal);
+      const task = {
+        role: { role: "worker", scheduler, options: workerOptions },
+        security: {},
+        config: config.layers,
+        silenceLogs: false,
+        interface: options.interface,
+        denoFlags: options.remoteFlags ?? [],
+      } as const;
+      const script = async () =>
+        jobScript(request, taskLine({ ...task, join: await tokens.issue(name, scheduler) }));
+      const job = jobs.submit(name, script, signal);
+      // Also if `sbatch` fails, which may have submitted the job nevertheless.
+      const withdraw = () => tokens.withdraw(name);
+      job.then(({ finished }) => finished).then(withdraw, withdraw);
+      return job;
     };
     const lifecycle = await ClusterLifecycle.start({
       name: "SlurmCluster",
       scheduler: async ({ signal }) => {
-        await checkScript(shown, signal);
-        return await startScheduler(options, { security, config, signal });
+        await checkScript(slurm, shown, signal);
+        return await startScheduler(options, tokens, { config, signal });
       },
       worker,
       workers: {},
       nWorkers: 0,
-      maximum: Infinity,
-      security,
+      maximum: undefined,
+      security: tokens.security,
       config,
       owned,
       isNameAsked: true,
@@ -112,7 +120,7 @@ export class SlurmCluster extends Cluster {
     return new SlurmCluster(lifecycle, shown);
   }
 
-  /** Returns the script of each job, with a placeholder for the worker's settings and key. */
+  /** Returns the script of each job, with a placeholder for the worker's settings and token. */
   jobScript(): string {
     return this.#script;
   }
@@ -126,7 +134,7 @@ function clusterConfig(given: Config): Config {
 }
 
 /** Throws if Slurm refuses the script. Under `adapt`, that would otherwise only show in the log. */
-async function checkScript(script: string, signal: AbortSignal): Promise<void> {
+async function checkScript(slurm: SlurmCommands, script: string, signal: AbortSignal): Promise<void> {
   try {
     await slurm.check(script, signal);
   } catch (error) {
@@ -139,11 +147,16 @@ async function checkScript(script: string, signal: AbortSignal): Promise<void> {
 /** Starts the scheduler, and checks that jobs won't be told to dial loopback unless the options say so. */
 async function startScheduler(
   { interface: name, schedulerOptions = {} }: SlurmClusterOptions,
-  own: { readonly security: Security; readonly config: Config; readonly signal: AbortSignal },
-): Promise<Scheduler> {
+  tokens: JobTokens,
+  own: { readonly config: Config; readonly signal: AbortSignal },
+): Promise<ClusterRole> {
   const host = schedulerOptions.host ?? (name === undefined ? undefined : interfaceAddress(name));
   const port = host !== undefined && host !== withoutPort(host) ? {} : { port: 0 };
-  const scheduler = await Scheduler.start({ ...port, ...schedulerOptions, ...host && { host }, ...own });
+  const { SchedulerServer } = await import("../scheduler/scheduler_server.ts");
+  const scheduler = await SchedulerServer.start(
+    { ...port, ...schedulerOptions, ...host && { host }, ...own, security: tokens.schedulerSecurity },
+    { redeemToken: (id) => tokens.redeem(id) },
+  );
   const { address } = scheduler;
   if ((host ?? schedulerOptions.contactAddress) !== undefined || !isLoopback(addressHost(address))) {
     return scheduler;

@@ -7,7 +7,7 @@ import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { orAborted, timeoutMs } from "../internal/async/deadline.ts";
-import { messageOf, outOfRange } from "../internal/errors.ts";
+import { messageOf, outOfRange, wrongArgument } from "../internal/errors.ts";
 import { either, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../runtime/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
@@ -25,7 +25,7 @@ export interface AdaptOptions {
   minimum?: number;
   /**
    * Maximum number of workers; can be `Infinity`. Default: no limit; for a {@linkcode LocalCluster}, as many
-   * workers as fit on the machine's cores.
+   * workers as fit on the machine's cores. A {@linkcode SlurmCluster} requires it.
    */
   maximum?: number;
   /** Time between checks of the cluster's load: milliseconds, or a string such as `"1s"` (the default). */
@@ -66,19 +66,31 @@ const ADAPTIVE = "distributed.adaptive";
 /**
  * Fills in defaults from `config`.
  *
- * @param maximum Highest number of workers if neither the options nor the configuration set one.
+ * @param byDefault Highest number of workers if neither the options nor the configuration set one.
+ * @throws {TypeError} If there is no maximum.
  * @throws {RangeError} If the minimum is above the maximum, or a time is too short.
  * @throws {ConfigError} If a setting can't be used.
  */
-export function adaptiveSettings(options: AdaptOptions, config: Config, maximum: number): AdaptiveSettings {
+export function adaptiveSettings(
+  options: AdaptOptions,
+  config: Config,
+  byDefault: number | undefined,
+): AdaptiveSettings {
   const configured = config.isGiven(`${ADAPTIVE}.maximum`)
     ? config.number(`${ADAPTIVE}.maximum`, 0)
     : undefined;
+  const maximum = options.maximum ?? configured ?? byDefault;
+  if (maximum === undefined) {
+    throw wrongArgument(
+      'Cluster.adapt needs a "maximum" on a batch system, as in { maximum: 20 }: without one, a backlog of ' +
+        "tasks could take every free node, and use up your allocation",
+    );
+  }
   const milliseconds = (given: number | string | undefined, name: string): number =>
     given === undefined ? config.milliseconds(`${ADAPTIVE}.${name}`) ?? Infinity : timeoutMs(given);
   const settings = {
     minimum: options.minimum ?? config.wholeNumber(`${ADAPTIVE}.minimum`) ?? 0,
-    maximum: options.maximum ?? configured ?? maximum,
+    maximum,
     waitCount: options.waitCount ?? config.wholeNumber(`${ADAPTIVE}.wait-count`, 1) ?? 3,
     intervalMs: milliseconds(options.interval, "interval"),
     targetDuration: milliseconds(options.targetDuration, "target-duration") / 1000,

@@ -21,6 +21,8 @@ export interface RemoteWorkerStart {
   readonly signal?: AbortSignal;
   /** Called with the new address whenever a nanny has restarted the worker. */
   readonly onWorker?: (address: string) => void;
+  /** A token to join with, if the instructions have no certificates. */
+  readonly join?: string;
   /** Deno flags for the worker's process, if it has a nanny. */
   readonly denoFlags?: readonly string[];
 }
@@ -29,10 +31,10 @@ export interface RemoteWorkerStart {
 export async function startRemoteWorker(
   task: RemoteTask,
   role: Extract<RemoteRoleSpec, { role: "worker" }>,
-  { signal, onWorker, denoFlags = [] }: RemoteWorkerStart,
+  { signal, onWorker, join, denoFlags = [] }: RemoteWorkerStart,
 ): Promise<RemoteWorker> {
   const config = configOf(task);
-  const options = { ...role.options, security: task.security, ...signal && { signal } };
+  const options = { ...role.options, security: task.security, ...signal && { signal }, ...join && { join } };
   if (!await mayHaveNanny()) {
     const worker = await Worker.start(role.scheduler, { ...options, config });
     return {

@@ -64,8 +64,8 @@ export interface ClusterPlan {
   readonly workers: Readonly<Record<string, StartWorker>>;
   /** Number of workers at the start. */
   readonly nWorkers: number;
-  /** Maximum number of workers under adaptive scaling, unless the configuration sets one. */
-  readonly maximum: number;
+  /** Default maximum number of workers under adaptive scaling; undefined if the user must give one. */
+  readonly maximum: number | undefined;
   /** Certificates of the cluster itself and of its clients; undefined without TLS. */
   readonly security: Security | undefined;
   /** Configuration of the cluster itself and of its clients. */

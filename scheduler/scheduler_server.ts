@@ -88,7 +88,7 @@ const logger = getLogger("distributed.scheduler");
 /** Timeout in milliseconds for closing the peers' streams gracefully. */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/** Dependencies of a shell that tests and simulations replace. */
+/** Dependencies of a shell that tests, simulations and clusters replace. */
 export interface SchedulerParts {
   /** Clock, id source and network. Default: the real ones. */
   readonly platform?: Platform;
@@ -98,6 +98,8 @@ export interface SchedulerParts {
   readonly onRecord?: (line: string) => void;
   /** Opens the journal that the option `journal` names. Default: an SQLite file. */
   readonly openJournal?: (path: string) => Promise<JournalStore>;
+  /** Uses up a join token, and returns whether it was still unused. Default: tokens can be used again. */
+  readonly redeemToken?: (id: string) => boolean;
 }
 
 /** An open journal, and what it contained. */
@@ -245,6 +247,7 @@ export class SchedulerServer {
       { context: commOptions.context, state, driver, peers, clock, journal: journal?.writer.name },
       settings.join,
       facts,
+      parts.redeemToken,
     );
     const { refusals } = this.#credentials;
     const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay };

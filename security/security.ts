@@ -13,7 +13,12 @@ import { checkOptions, type Validators } from "../runtime/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
 import { ROLE_FIELDS } from "./roles.ts";
-import { type TemporaryOptions, temporaryPems } from "./material/temporary_certificates.ts";
+import type { CertificateAuthority } from "./material/certificate_authority.ts";
+import {
+  temporaryAuthority,
+  type TemporaryOptions,
+  temporaryPems,
+} from "./material/temporary_certificates.ts";
 
 export type { TemporaryOptions } from "./material/temporary_certificates.ts";
 
@@ -118,18 +123,26 @@ export const Security: {
 } = {
   async temporary(options: TemporaryOptions = {}): Promise<Security> {
     checkOptions("Security.temporary", options, TEMPORARY_OPTIONS);
-    const pems = await temporaryPems(options);
-    const record: Security = checkSecurity({
-      requireEncryption: true,
-      ...pems,
-      ...options.tlsMinVersion !== undefined && { tlsMinVersion: options.tlsMinVersion },
-      ...options.tlsMaxVersion !== undefined && { tlsMaxVersion: options.tlsMaxVersion },
-      ...options.tlsCiphers !== undefined && { tlsCiphers: options.tlsCiphers },
-    });
-    return hidden(record, "Security", () => describe(record));
+    return await temporarySecurity(await temporaryAuthority(), options);
   },
   describe,
 };
+
+/** Like `Security.temporary`, for a caller that needs the CA for more. */
+export async function temporarySecurity(
+  authority: CertificateAuthority,
+  options: TemporaryOptions = {},
+): Promise<Security> {
+  const pems = await temporaryPems(authority, options);
+  const record: Security = checkSecurity({
+    requireEncryption: true,
+    ...pems,
+    ...options.tlsMinVersion !== undefined && { tlsMinVersion: options.tlsMinVersion },
+    ...options.tlsMaxVersion !== undefined && { tlsMaxVersion: options.tlsMaxVersion },
+    ...options.tlsCiphers !== undefined && { tlsCiphers: options.tlsCiphers },
+  });
+  return hidden(record, "Security", () => describe(record));
+}
 
 /**
  * Returns the record of Dask's settings `distributed.comm.tls.…` and `distributed.comm.require-encryption`.

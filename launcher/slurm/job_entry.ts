@@ -28,7 +28,8 @@ async function main(): Promise<void> {
     ...task.interface !== undefined && { host: interfaceAddress(task.interface) },
     ...task.role.options,
   };
-  const worker = await startRemoteWorker(task, { ...task.role, options }, { denoFlags: task.denoFlags });
+  const { join, denoFlags } = task;
+  const worker = await startRemoteWorker(task, { ...task.role, options }, { join, denoFlags });
   // Slurm sends SIGTERM for `scancel` and at the time limit, and SIGKILL usually 30 s later.
   Deno.addSignalListener("SIGTERM", () => void worker.closeGracefully().catch(() => {})); // see `finished`
   await worker.finished;

@@ -73,18 +73,18 @@ export class JobQueue implements AsyncDisposable {
   }
 
   /**
-   * Waits for its turn, and submits the job of the worker `name`. The worker's `finished` rejects if the job
-   * fails, or ends before {@linkcode JobQueue.onRegistered}.
+   * Waits for its turn, then gets the script of the worker `name` and submits it. The worker's `finished`
+   * rejects if the job fails, or ends before {@linkcode JobQueue.onRegistered}.
    *
    * @throws {DistributedError} With code `"SLURM"`, if `sbatch` fails, or a pause begins during the wait.
    */
-  async submit(name: string, script: string, signal: AbortSignal): Promise<ClusterWorker> {
+  async submit(name: string, script: () => Promise<string>, signal: AbortSignal): Promise<ClusterWorker> {
     const turn = Promise.withResolvers<void>();
     this.#turns.add(turn);
     try {
       this.#advance();
       await orAborted(turn.promise, signal);
-      const id = await this.#options.slurm.submit(script).catch((error) => {
+      const id = await script().then((text) => this.#options.slurm.submit(text)).catch((error) => {
         this.#onFailure();
         throw error;
       });

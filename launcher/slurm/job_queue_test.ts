@@ -11,7 +11,6 @@ class FakeSlurm implements Slurm {
   readonly broken = new Set<string>();
   readonly cancelled: string[][] = [];
   submissions = 0;
-  check = () => Promise.resolve();
   submit = () => this.#answer("sbatch", ++this.submissions, (id) => this.set(String(id), "PENDING"));
   list = () => this.#answer("squeue", this.jobs, (jobs) => new Map(jobs));
   cancel = (ids: readonly string[]) => this.#answer("scancel", ids, () => void this.cancelled.push([...ids]));
@@ -37,7 +36,8 @@ function fixture(maxPending = 5) {
     clock,
     log,
     queue,
-    submit: (name: string, signal = new AbortController().signal) => queue.submit(name, "", signal),
+    submit: (name: string, signal = new AbortController().signal) =>
+      queue.submit(name, () => Promise.resolve(""), signal),
     async pass(seconds: number) {
       for (let i = 0; i < seconds; i++) await clock.skip(1000);
     },

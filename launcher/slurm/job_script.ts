@@ -7,10 +7,10 @@ import type {} from "./job_entry.ts"; // for `deno cache`: see `runtime/modules/
 import { logPath } from "./job_log.ts";
 import type { JobRequest } from "./options.ts";
 
-/** Returns the script. `taskLine` is the comment with the worker's instructions. */
-export function jobScript(request: JobRequest, taskLine: string): string {
-  const { cores, memoryMib, queue, account, deno, flags } = request;
-  const directives = [
+/** Returns the options of `sbatch` for a request, without quotes. */
+export function directivesOf(request: JobRequest): string[] {
+  const { cores, memoryMib, queue, account } = request;
+  return [
     "--job-name=dask-worker",
     "--nodes=1",
     "--ntasks=1",
@@ -23,11 +23,16 @@ export function jobScript(request: JobRequest, taskLine: string): string {
     "--no-requeue", // the cluster replaces a job itself, under a new name
     ...request.directives,
   ];
+}
+
+/** Returns the script. `taskLine` is the comment with the worker's instructions. */
+export function jobScript(request: JobRequest, taskLine: string): string {
+  const { cores, memoryMib, deno, flags } = request;
   const module = packageModule("launcher/slurm/job_entry.ts", request.packageUrl);
   const memory = memoryMib ?? `"\${SLURM_MEM_PER_NODE:-0}" "$((\${SLURM_MEM_PER_CPU:-0} * ${cores}))"`;
   return [
     "#!/bin/bash",
-    ...directives.map((directive) => `#SBATCH ${quoted(directive)}`),
+    ...directivesOf(request).map((directive) => `#SBATCH ${quoted(directive)}`),
     taskLine, // before the prologue, so that neither `set -v` nor an open here-document prints it
     ...request.prologue,
     "", // ends a line of the prologue that is continued by mistake

@@ -1,6 +1,6 @@
 /**
- * The instructions of a Slurm job's worker, which include its private key. They are a comment in the job
- * script, and the worker reads that script from stdin. So the shell never handles the key: it is in no
+ * The instructions of a Slurm job's worker, which include its join token. They are a comment in the job
+ * script, and the worker reads that script from stdin. So the shell never handles the token: it is in no
  * argument, variable or temporary file of a here-document, and `set -x` does not print it.
  */
 
@@ -10,6 +10,8 @@ import type { RemoteTask } from "../remote_messages.ts";
 
 /** Start-up instructions for the worker of a job. */
 export interface JobTask extends RemoteTask {
+  /** The token that takes the place of certificates. */
+  readonly join: string;
   /** The network interface to listen on; only the node knows its address. */
   readonly interface: string | undefined;
   /** Deno flags for the worker's process, if it has a nanny. */
@@ -19,7 +21,7 @@ export interface JobTask extends RemoteTask {
 const PREFIX = "# dask-worker: ";
 
 /** Stands in for the instructions in a script that is only shown or checked. */
-export const HIDDEN_TASK_LINE = `${PREFIX}(the worker's settings and private key)`;
+export const HIDDEN_TASK_LINE = `${PREFIX}(the worker's settings and join token)`;
 
 /** Returns the comment with the instructions. */
 export function taskLine(task: JobTask): string {
@@ -36,7 +38,7 @@ export function taskIn(script: string): JobTask {
   try {
     return fromLine(new TextDecoder().decode(Uint8Array.fromBase64(line.slice(PREFIX.length)))) as JobTask;
   } catch {
-    // Omit the cause, because it might quote the key.
-    throw new DistributedError("SLURM", "This script has no key: only a SlurmCluster can submit its jobs");
+    // Omit the cause, because it might quote the token.
+    throw new DistributedError("SLURM", "This script has no token: only a SlurmCluster can submit its jobs");
   }
 }

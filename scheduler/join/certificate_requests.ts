@@ -21,18 +21,23 @@ const REQUESTERS = {
   },
 } as const;
 
+/** Called with the id of a valid token that asks to join. Returns false if the token is used up. */
+export type RedeemToken = (id: string) => boolean;
+
 /** Answers the requests for certificates. */
 export class CertificateRequests {
   readonly #context: TlsContext | undefined;
   readonly #clock: Clock;
   readonly #lifetimeMs: number;
+  readonly #redeemToken: RedeemToken;
   readonly #queue: SigningQueue;
 
   /** @param lifetimeMs How long the certificates are valid. */
-  constructor(context: TlsContext | undefined, clock: Clock, lifetimeMs: number) {
+  constructor(context: TlsContext | undefined, clock: Clock, lifetimeMs: number, redeemToken: RedeemToken) {
     this.#context = context;
     this.#clock = clock;
     this.#lifetimeMs = lifetimeMs;
+    this.#redeemToken = redeemToken;
     this.#queue = new SigningQueue(clock);
   }
 
@@ -51,6 +56,9 @@ export class CertificateRequests {
     // A connection stays open after its certificate has expired.
     if (joined.kind === "token" && !(Date.parse(validTo) > this.#clock.time() * 1000)) {
       throw refusal(comm, op, `${joined.id} expired at ${validTo}; make a new token`, context.refusals);
+    }
+    if (joined.kind === "token" && !this.#redeemToken(joined.id)) {
+      throw refusal(comm, op, `${joined.id} was already used, or its job has ended`, context.refusals);
     }
     // Grouped by token, because its holder can get any number of worker ids.
     await this.#queue.turn(`${op} ${joined.token}`, signal);

@@ -7,7 +7,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { JoinSettings } from "../driver/options.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
-import { CertificateRequests } from "./certificate_requests.ts";
+import { CertificateRequests, type RedeemToken } from "./certificate_requests.ts";
 import { type RevocationHost, Revocations } from "./revocations.ts";
 import { TrustUpdates } from "./trust_updates.ts";
 
@@ -27,10 +27,15 @@ export class Joining {
   readonly #updates: TrustUpdates | undefined;
 
   /** Applies the revocations in `facts`, so it must be created before the scheduler listens. */
-  constructor(host: JoinHost, { lifetimeMs, config }: JoinSettings, facts: StoredFacts) {
+  constructor(
+    host: JoinHost,
+    { lifetimeMs, config }: JoinSettings,
+    facts: StoredFacts,
+    redeemToken: RedeemToken = () => true,
+  ) {
     const { context, peers, clock } = host;
     this.#host = host;
-    const requests = new CertificateRequests(context, clock, lifetimeMs);
+    const requests = new CertificateRequests(context, clock, lifetimeMs, redeemToken);
     const updates = this.#updates = context && new TrustUpdates(context, peers);
     const saveInFile = async (id: string) => {
       if (config === undefined) throw new Error('its option "tlsRevoked" overrides the configuration');

@@ -45,13 +45,16 @@ const EARLY_MS = 86_400_000;
 
 const ORGANIZATION = ["O", "dask-internal"] as const;
 
-/** Creates the CA and the certificates; takes about 3 ms. */
-export async function temporaryPems(options: TemporaryOptions): Promise<TemporaryPems> {
-  const authority = await CertificateAuthority.make(
-    [ORGANIZATION, ["CN", "dask-internal-ca"]],
-    DAYS,
-    EARLY_MS,
-  );
+/** Creates the CA. */
+export function temporaryAuthority(): Promise<CertificateAuthority> {
+  return CertificateAuthority.make([ORGANIZATION, ["CN", "dask-internal-ca"]], DAYS, EARLY_MS);
+}
+
+/** Creates the certificates; takes about 3 ms. */
+export async function temporaryPems(
+  authority: CertificateAuthority,
+  options: TemporaryOptions,
+): Promise<TemporaryPems> {
   const pair = (role: string) =>
     authority.issue([ORGANIZATION, ["CN", role]], { dnsNames: ["dask-internal"] });
   const [client, scheduler, worker] = options.shared === true

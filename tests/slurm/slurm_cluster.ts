@@ -1,12 +1,28 @@
 /** `SlurmCluster` on the Slurm of `tests/support/slurm/with_slurm.sh`: two nodes with two CPUs each. */
 
-import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { Client, DistributedError, Security, SlurmCluster, type SlurmClusterOptions } from "../../mod.ts";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
+import {
+  Client,
+  DistributedError,
+  Security,
+  SlurmCluster,
+  type SlurmClusterOptions,
+  Worker,
+} from "../../mod.ts";
+import { SLURM_PROGRAMS, SlurmCommands } from "../../launcher/slurm/commands.ts";
 import { taskIn } from "../../launcher/slurm/job_task.ts";
 import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
 import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
+import { SkippingClock } from "../support/skipping_clock.ts";
 
 assertEquals(
   Deno.env.get("SLURM_CONF"),
@@ -123,7 +139,7 @@ Deno.test("SlurmCluster.scale names the cause if the nodes don't have the log fo
   await assertRejects(() => test.cluster.scale(1), DistributedError, "a folder that the nodes share");
 });
 
-Deno.test("SlurmCluster passes text to Slurm unchanged, and the key only in the stored script", async () => {
+Deno.test("SlurmCluster passes text to Slurm unchanged, and the token only in the stored script", async () => {
   using outer = new Folder();
   const text = `it's "a" $(touch ${outer.path}/ran) #1 100%j`;
   const logDirectory = `${outer.path}/my "logs" $HOME %j`;
@@ -145,25 +161,84 @@ Deno.test("SlurmCluster passes text to Slurm unchanged, and the key only in the 
 
   const script = await sh("scontrol", "write", "batch_script", id, "-");
   const [secret = ""] = /(?<=^# dask-worker: ).*/m.exec(script) ?? [];
-  assertEquals(script.replace(secret, "(the worker's settings and private key)"), cluster.jobScript().trim());
-  const { security } = taskIn(script);
-  assertEquals(Object.keys(security).filter((field) => field.endsWith("Key")), ["tlsWorkerKey"]);
-  assertEquals(atob(secret).match(/BEGIN PRIVATE KEY/g)?.length, 1);
+  assertEquals(script.replace(secret, "(the worker's settings and join token)"), cluster.jobScript().trim());
+  assert(!atob(secret).includes("PRIVATE KEY"));
 
   // The namespace has only the processes of these tests. The patterns are in a file, not in arguments.
-  const patterns = test.folder.file(
-    "patterns",
-    `${secret.slice(0, 60)}\n${security.tlsWorkerKey?.split("\n")[2]}\n`,
-  );
+  const patterns = test.folder.file("patterns", `${secret.slice(0, 60)}\n${taskIn(script).join}\n`);
   const search = 'grep -lsrFf "$0" "$0" "$1" /proc/[0-9]*/cmdline /proc/[0-9]*/environ; true';
   assertEquals(await sh("sh", "-c", search, patterns, logDirectory), patterns);
   assertStringIncludes(Deno.readTextFileSync(`${logDirectory}/dask-worker-${id}.log`), "+ exec");
 
-  const stranger = { ...await Security.temporary(), tlsCaFile: security.tlsCaFile ?? "" };
+  const stranger = { ...await Security.temporary(), tlsCaFile: cluster.security?.tlsCaFile ?? "" };
   await assertRejects(
     () => Client.connect(cluster.schedulerAddress, { security: stranger }),
     DistributedError,
   );
+});
+
+Deno.test("SlurmCluster's tokens are worthless once their job has joined, was cancelled or has failed", async () => {
+  await using test = await startCluster({ directives: ["--hold"] });
+  const { cluster, client } = test;
+  const scaled = assertRejects(() => cluster.scale(3), DistributedError, "CANCELLED");
+  const ids = await untilJobs(3, "pending");
+  const tokenOf = async (id: string) => taskIn(await sh("scontrol", "write", "batch_script", id, "-")).join;
+  const tokens = await Promise.all(ids.map(tokenOf));
+  const [joined = "", ...others] = ids;
+  await sh("scancel", ...others);
+  await sh("scontrol", "release", joined);
+  await scaled;
+
+  const unwanted = new AbortController();
+  const aborted = assertRejects(() => cluster.scale(2, { signal: unwanted.signal }));
+  tokens.push(await tokenOf((await untilJobs(1, "pending")).join()));
+  unwanted.abort();
+  await aborted;
+
+  for (const join of tokens) {
+    await assertRejects(() => Worker.start(undefined, { join }), Error, "already used, or its job has ended");
+  }
+  // The worker's identity outlives its process, which therefore needs no token.
+  await client.restart();
+  assertEquals(await client.submit(() => 1).result(), 1);
+});
+
+/** Sets environment variables until it is disposed of. */
+function setVariables(variables: Record<string, string>): Disposable {
+  const stack = new DisposableStack();
+  for (const [name, value] of Object.entries(variables)) {
+    const before = Deno.env.get(name);
+    stack.defer(() => before === undefined ? Deno.env.delete(name) : Deno.env.set(name, before));
+    Deno.env.set(name, value);
+  }
+  return stack;
+}
+
+Deno.test("SlurmCluster's options take precedence over SBATCH_* variables", async () => {
+  using _ = setVariables({ SBATCH_ACCOUNT: "other", SBATCH_TIMELIMIT: "2", SBATCH_PARTITION: "absent" });
+  await using test = await startCluster({ account: "mine", queue: "main", directives: ["--hold"] });
+  test.cluster.adapt({ minimum: 1, maximum: 1 });
+  await untilJobs(1, "pending");
+  assertEquals(await sh("squeue", "--noheader", "--format=%a %l %P"), "mine 30:00 main");
+});
+
+Deno.test("SlurmCluster.adapt needs a maximum, from its options or the configuration", async () => {
+  await using plain = await startCluster();
+  assertThrows(() => plain.cluster.adapt({ minimum: 1 }), TypeError, 'needs a "maximum"');
+  await using limited = await startCluster({ config: { "distributed.adaptive.maximum": 2 } });
+  assertThrows(() => limited.cluster.adapt({ minimum: 3 }), RangeError, "at most 2 workers");
+});
+
+Deno.test("SlurmCommands gives up on a command that hangs", async () => {
+  using folder = new Folder();
+  for (const name of SLURM_PROGRAMS) Deno.chmodSync(folder.file(name, "#!/bin/sh\nexec sleep 600\n"), 0o755);
+  using _ = setVariables({ PATH: `${folder.path}:${Deno.env.get("PATH")}` });
+  const clock = new SkippingClock();
+  const slurm = new SlurmCommands([], clock);
+  const calls = [slurm.submit(""), slurm.list(new AbortController().signal), slurm.cancel(["1"])];
+  const failures = calls.map((call) => assertRejects(() => call, Error, "did not answer within 150 s"));
+  await clock.skip(150_000);
+  await Promise.all(failures);
 });
 
 /** Returns the command of a program that starts a cluster, with net, read and the permissions in `flags`. */
