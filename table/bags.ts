@@ -5,6 +5,7 @@ import { lastStage as lastBagStage } from "../bag/plans.ts";
 import { finishedPieces } from "../bag/results.ts";
 import { inBlocks, stageOf } from "../bag/stages.ts";
 import type { Submitter } from "../client/client.ts";
+import { BRANCHES_MAX, runsOf } from "../collection/shuffle.ts";
 import type { Piece } from "../collection/tasks/contract.ts";
 import type { Declared, Field } from "../formats/common/parquet_columns.ts";
 import { lastStage } from "./build.ts";
@@ -33,12 +34,17 @@ export function planOfBag(
     const { pieces, isComplete } = await finishedPieces(job, stage);
     await job.failedRows.report();
     stages.isImpure ||= !isComplete; // a cache must not keep what lacks failed rows
+    // The slices of a limited step have few rows each.
+    const runs = runsOf(
+      pieces,
+      Math.ceil(pieces.length / (stage.slicesAtOnce === undefined ? 1 : BRANCHES_MAX)),
+    );
     const format = {
       kind: "bag",
       fields: fields.filter(({ name }) => wanted.some((one) => one.name === name)),
     } as const;
     return {
-      ...stages.reading("fromBag", format, pieces.map((piece) => [piece]), stage.size ?? 0),
+      ...stages.reading("fromBag", format, runs, stage.size ?? 0),
       owned: pieces,
     };
   };

@@ -13,7 +13,7 @@ import type { Derived, JoinKind, Work } from "./tasks/common/contract.ts";
 
 const MIB = 1024 * 1024;
 /** Small splits share a partition of up to this size, while at least this many partitions remain. */
-const PACKING = { bytes: 32 * MIB, partitions: 4 };
+const PACKING = { bytes: 32 * MIB, partitions: 8 };
 /** A larger split, such as a gzip file or a row group, is cut into blocks. */
 const UNCUT_BYTES_MAX = 4 * PACKING.bytes;
 

@@ -16,7 +16,7 @@ import { makeCertificates, startCluster } from "../clusters.ts";
 const { text, on } = toolFlags(Deno.args, {
   size: { type: "string", value: "BYTES", help: "Size of both sides together, without compression [20GiB]" },
   "memory-limit": { type: "string", value: "BYTES", help: "Memory limit of each worker [1GiB]" },
-  random: { type: "boolean", help: "Give each row another text, which hardly compresses [off]" },
+  random: { type: "boolean", help: "Give each row another text, which compresses only to half [off]" },
   kill: { type: "boolean", help: "Kill a worker halfway through the shuffle [on]" },
 });
 

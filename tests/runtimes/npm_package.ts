@@ -102,6 +102,27 @@ Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, fro
   assertEquals(stdout, `[["Oslo",3]]\n`, stderr);
 });
 
+Deno.test("A Table of the npm package runs from Node, once its optional peer is installed", async () => {
+  await Deno.writeTextFile(`${fromGit}/amounts.csv`, "amount\n1\n2\n");
+  await Deno.writeTextFile(
+    `${fromGit}/table.js`,
+    `import { Client } from "@dask/distributed";
+    import { readCsv } from "@dask/distributed/table";
+    await using client = await Client.connect();
+    const totals = readCsv(client, "amounts.csv", { columns: { amount: "number" } })
+      .derive("twice", "number", ["amount"], (amount) => 2 * amount)
+      .aggregate([], { total: "sum(twice)" });
+    console.log(await totals.toArray().then(JSON.stringify, (error) => error.message));`,
+  );
+  const run = () => runToEnd({ command: [node, "table.js"], cwd: fromGit, env });
+  const advice = (await run()).stdout;
+  const [, peer = ""] = /`npm install (@duckdb\S+)`/.exec(advice) ?? [];
+  assertMatch(peer, /^@duckdb/, advice);
+  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", peer);
+  const { stdout, stderr } = await run();
+  assertEquals(stdout, `[{"total":6}]\n`, stderr);
+});
+
 Deno.test("A Bag of the npm package uses CSV and Parquet in a sandbox without npm", async () => {
   const data = `${folder}/data`;
   await Deno.mkdir(data);

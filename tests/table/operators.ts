@@ -294,6 +294,8 @@ Deno.test("Table", async (t) => {
     assertEquals(await table.schema(), { i: "INTEGER", day: "DATE", tags: "VARCHAR[]" });
     assertEquals(await table.toBag().toArray(), rows.slice(1).map(({ other: _, ...row }) => row));
     assertEquals(await table.count(), 2999);
+    const later = table.toBag<{ i: number }>().map(({ i }) => Promise.resolve({ i: -i }), { concurrency: 8 });
+    assertEquals(await fromBag(later, { i: "int32" }).toArray(), rows.slice(1).map(({ i }) => ({ i: -i })));
     await assertRejects(
       () => fromBag(from(client, [{ i: 2.6 }]), { i: "bigint" }).toArray(),
       TypeError,

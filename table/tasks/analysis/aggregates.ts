@@ -12,7 +12,7 @@ import { copyOf, describeByRow, type Item, itemsOf, listOf } from "./projections
 
 /**
  * The aggregates whose state is small, and does not depend on the order of rows. DuckDB also exports the
- * state of others, but combines some of them wrongly, such as that of `count(distinct x)`.
+ * state of others, which may be as large as their group.
  */
 const SPLITTABLE: ReadonlySet<string> = new Set([
   ...["count", "count_star", "count_if", "countif", "approx_count_distinct"],

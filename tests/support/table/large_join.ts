@@ -28,7 +28,9 @@ export async function writeSides(folder: string, bytes: number, isRandom = false
   using duckdb = await openReference(2);
   const files = Math.ceil(bytes / 2 / ROW_BYTES / FILE_ROWS);
   const rows = files * FILE_ROWS;
-  const text = `repeat(md5((${isRandom ? "id" : "id % 1000"})::varchar), 16)`;
+  const text = isRandom
+    ? Array.from({ length: 8 }, (_, i) => `sha256(id || '-${i}')`).join(" || ")
+    : "repeat(md5((id % 1000)::varchar), 16)";
   // The right side has the same rows in another order, so that no partition can be joined by itself.
   for (const [side, id] of [["left", "i"], ["right", `i * 7919 % ${rows}`]]) {
     await Deno.mkdir(`${folder}/${side}`, { recursive: true });
