@@ -329,11 +329,11 @@ export class Bag<out T> implements AsyncIterable<T> {
   async persist(options: JobOptions = {}): Promise<PersistedBag<T>> {
     // Later jobs may look at its partitions.
     const kept = new Bag(this.#submitter, { ...this.#plan, showsPartitions: true });
-    const { futures, packs, ...facts } = await kept.#run("Bag.persist", options, async (job, stage) => {
+    const { futures, history, ...facts } = await kept.#run("Bag.persist", options, async (job, stage) => {
       const { pieces } = await finishedPieces(job, stage);
       await job.checkRows();
       job.disown(pieces);
-      return { futures: pieces, packs: job.packs, size: stage.size, slicesAtOnce: stage.slicesAtOnce };
+      return { futures: pieces, history: job.history, size: stage.size, slicesAtOnce: stage.slicesAtOnce };
     });
     let isReleased = false;
     const release = () => {
@@ -342,7 +342,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     };
     const bag = newBag<T>(this.#submitter, (job) => {
       if (isReleased) throw wrongArgument("Cannot run a Bag whose persisted rows have been released");
-      for (const [id, pack] of packs) job.packs.set(id, pack);
+      job.inherit(history);
       return { ...stageOf("persisted", futures.map((future) => ({ pieces: [future] }))), ...facts };
     });
     return Object.assign(bag, { release, [Symbol.dispose]: release });

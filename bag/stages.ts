@@ -222,7 +222,16 @@ export function piecesOf(job: Job, stage: Stage, name: string): (readonly LaterP
   if (isPlain(stage) && partitions.every(({ pack }) => pack === undefined)) {
     return partitions.map(({ pieces = [] }) => pieces);
   }
-  return passes<Piece>(job, stage, name, { kind: "piece" }).map((piece) => [onDemand(piece)]);
+  return piecesOf(job, afterPass(job, stage, name), name);
+}
+
+/** Returns a stage that has the rows of `stage` from a pass of their own, which is as pure as `stage`. */
+function afterPass(job: Job, stage: Stage, name: string): Stage {
+  const pieces = passes<Piece>(job, stage, name, { kind: "piece" });
+  return {
+    ...stageOf(name, pieces.map((piece) => ({ pieces: [onDemand(piece)] }))),
+    slicesAtOnce: stage.slicesAtOnce,
+  };
 }
 
 /** Like {@linkcode piecesOf}, but consecutive slices form one partition. */
@@ -256,14 +265,16 @@ export async function concatenated(job: Job, stages: readonly Stage[]): Promise<
   const atOnce = stages.flatMap(({ slicesAtOnce }) => slicesAtOnce ?? []);
   const areSliced = atOnce.length === stages.length;
   const partitions: (readonly Partition<LaterPiece>[])[] = [];
-  for (const stage of stages) {
-    // The next pass is as pure as the first Bag, so it must not read the files of one that is not.
-    const isAsItIs = isPlain(stage) && stage.slicesAtOnce === undefined && stage.isPure === stages[0]?.isPure;
-    if (isAsItIs) partitions.push(stage.partitions);
-    else {
-      const all = (areSliced ? piecesOf : piecesInPartitions)(job, await inBlocks(job, stage), "concat");
-      partitions.push(all.map((pieces) => ({ pieces })));
-    }
+  for (const given of stages) {
+    // The next pass is as pure as the first Bag. So it must not read the files of one that is not, nor be
+    // the first to use its slices, which are only compared after a loss as part of a later pass.
+    const isReady = isPlain(given) && given.isPure === stages[0]?.isPure;
+    const stage = isReady ? given : afterPass(job, await inBlocks(job, given), "concat");
+    partitions.push(
+      areSliced || stage.slicesAtOnce === undefined
+        ? stage.partitions
+        : piecesInPartitions(job, stage, "concat").map((pieces) => ({ pieces })),
+    );
   }
   return {
     ...stageOf("concat", partitions.flat()),

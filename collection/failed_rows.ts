@@ -47,9 +47,14 @@ export class FailedRows {
     return this.#handlers.size > 0;
   }
 
-  /** Number of the failed rows so far. */
-  get count(): number {
-    return this.#seen.size;
+  /** The ids of the failed rows so far. */
+  get ids(): ReadonlySet<string> {
+    return this.#seen;
+  }
+
+  /** Counts the failed rows that an earlier job has reported. */
+  inherit(ids: ReadonlySet<string>): void {
+    for (const id of ids) this.#seen.add(id);
   }
 
   /** Returns the id under which tasks report to `handler`. It is random, so no other job shares those. */

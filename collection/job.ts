@@ -44,6 +44,12 @@ export interface JobOptions {
   onFailure?: (key: string) => unknown;
 }
 
+/** The files that a job has read, and the rows that have failed in it. */
+export interface JobHistory {
+  readonly packs: ReadonlyMap<string, SourcePack>;
+  readonly failedIds: ReadonlySet<string>;
+}
+
 /** Validators for {@linkcode JobOptions}. */
 export const JOB_OPTIONS: Validators<JobOptions> = {
   signal: SIGNAL,
@@ -116,6 +122,17 @@ export class Job implements Disposable {
     for (const pack of planned.packs) this.packs.set(pack.id, { ...pack, source });
     this.columnOrder ??= planned.order;
     return planned;
+  }
+
+  /** What a later job must know if it uses rows that this one has persisted. */
+  get history(): JobHistory {
+    return { packs: this.packs, failedIds: this.failedRows.ids };
+  }
+
+  /** Takes over the history of persisted rows. */
+  inherit({ packs, failedIds }: JobHistory): void {
+    for (const [id, pack] of packs) this.packs.set(id, pack);
+    this.failedRows.inherit(failedIds);
   }
 
   /** Returns the blocks of each of some oversized packs. A task reads through each, once per job. */

@@ -52,7 +52,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
         writer.merge(destination, parts.flatMap(({ files }) => files.map(({ path }) => path))),
       ]);
     }
-    if (job.failedRows.count > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
+    if (job.failedRows.ids.size > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
     checkNames(sink, parts);
     await unifyTypes(job, destination, parts);
     const files = parts.flatMap((part) => part.files);
@@ -77,10 +77,12 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
   }
 }
 
-function allFailed({ failedRows: { count } }: Job, { path }: Sink): Error {
+function allFailed({ failedRows: { ids } }: Job, { path }: Sink): Error {
   return new DistributedError(
     "ALL_ROWS_FAILED",
-    `Cannot write ${displayUrl(path)}: no row is left after ${count} failed, so any earlier output stays. ` +
+    `Cannot write ${
+      displayUrl(path)
+    }: no row is left after ${ids.size} failed, so any earlier output stays. ` +
       "onFailedRow has got their errors",
   );
 }

@@ -259,7 +259,7 @@ export class Table implements AsyncIterable<Row> {
    * result, and computed again if their worker is lost.
    */
   async persist(options: JobOptions = {}): Promise<PersistedTable> {
-    const { stored, schema, packs, isImpure } = await this.#run(
+    const { stored, schema, history, isImpure } = await this.#run(
       "persist",
       options,
       AS_TABLE,
@@ -273,7 +273,12 @@ export class Table implements AsyncIterable<Row> {
         );
         await stages.job.checkRows();
         stages.job.disown(stored.map(({ piece }) => piece));
-        return { stored, schema: resultOf(query).schema, packs: stages.job.packs, isImpure: stages.isImpure };
+        return {
+          stored,
+          schema: resultOf(query).schema,
+          history: stages.job.history,
+          isImpure: stages.isImpure,
+        };
       },
     );
     let isReleased = false;
@@ -286,7 +291,7 @@ export class Table implements AsyncIterable<Row> {
       origin: () => ({ kind: "given", schema }),
       build(stages) {
         if (isReleased) throw wrongArgument("Cannot run a Table whose persisted rows have been released");
-        for (const [id, pack] of packs) stages.job.packs.set(id, pack);
+        stages.job.inherit(history);
         stages.isImpure ||= isImpure;
         return stages.readingStored("persisted", stored);
       },

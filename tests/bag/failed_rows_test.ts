@@ -210,3 +210,25 @@ Deno.test("A module opens its connection once for each thread, and closes it whe
     assert(count("opened") >= 1);
   }
 });
+
+Deno.test("Persisted rows that have all failed leave the earlier output", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using folder = new Folder();
+  const { files } = await from(cluster.client, [1, 2]).writeNdjson(folder.path);
+  using kept = await from(cluster.client, ["bad", "bad"]).map(check, { onFailedRow() {} }).persist();
+  await assertRejects(() => kept.writeNdjson(folder.path), Error, "no row is left after 2 failed");
+  assertEquals(files.flatMap(linesOf), ["1", "2"]);
+});
+
+Deno.test("A limited step whose rows vary is compared after a loss, also behind a pure Bag", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const varying = from(cluster.client, range(200), { partitions: 2 })
+    .map(() => Math.floor(Math.random() * 50), { concurrency: 30 });
+  const groups = from(cluster.client.with({ pure: true }), [0]).concat(varying)
+    .groupBy((key) => key, { partitions: 32 })[Symbol.asyncIterator]();
+  await groups.next();
+  await cluster.workers[0]?.close();
+  await cluster.addWorker();
+  const error = await assertRejects(() => Array.fromAsync({ [Symbol.asyncIterator]: () => groups }));
+  assertEquals((error as TaskError).code, "RESULT_CHANGED");
+});
