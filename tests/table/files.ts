@@ -171,6 +171,22 @@ Deno.test("A Table reads NDJSON in the declared types, and rounds nothing", asyn
   );
 });
 
+Deno.test("A Table gives NDJSON the columns of its folders", async (t) => {
+  using folder = new Folder();
+  await using cluster = await startCluster();
+  const read = (path: string) => readNdjson(cluster.client, path, { columns: { n: "int32", year: "int32" } });
+
+  await t.step("but a filter finds a row that has its own value", async () => {
+    const path = folder.file("year=2024/a.ndjson", '{"n":1,"year":2023}\n{"n":2}\n');
+    assertEquals(await read(path).filter("year = 2023").toArray(), [{ n: 1, year: 2023 }]);
+  });
+
+  await t.step("and does not round them", async () => {
+    const path = folder.file("year=2.6/a.ndjson", '{"n":1}\n');
+    await assertRejects(() => read(path).toArray(), Error, 'the column "year" has the type int32');
+  });
+});
+
 const TYPED =
   `select i::integer as int, i::ubigint as big, (i / 8)::decimal(20,3) as decimal, (i / 3)::float as float,
   'é=' || i as text, date '1969-12-30' + int as day, timestamp '1969-12-31 23:59:59.999999' + to_microseconds(i) as moment,
@@ -216,6 +232,28 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
     await assertRejects(() => readParquet(client, twice).count(), Error, "as a Bag");
     const empty = readParquet(client, await write("empty.parquet", "select 1 as a limit 0"));
     assertEquals([await empty.schema(), await empty.toArray()], [{ a: "INTEGER" }, []]);
+  });
+
+  await t.step("and keeps the fractions of one file beside the wide decimals of another", async () => {
+    await write("scales/1.parquet", "select 7::decimal(38,0) as d, [1.5::decimal(38,2)] as l");
+    await write("scales/2.parquet", "select 1.25::decimal(10,2) as d, [1.2345::decimal(38,10)] as l");
+    assertEquals(await readParquet(client, `${folder.path}/scales`).toArray(), [
+      { d: 7, l: [1.5] },
+      { d: 1.25, l: [1.2345] },
+    ]);
+  });
+
+  await t.step("and rounds no integer because another file has doubles", async () => {
+    const table = readParquet(client, `${folder.path}/ids`);
+    await write("ids/1.parquet", "select 1e300 as id");
+    await write("ids/2.parquet", "select 9007199254740991 as id");
+    assertEquals(await table.toArray(), [{ id: 1e300 }, { id: 9007199254740991 }]);
+    await write("ids/3.parquet", "select 9007199254740993 as id");
+    await assertRejects(
+      () => table.toArray(),
+      Error,
+      '3.parquet: an integer in the column "id" would be rounded',
+    );
   });
 
   await t.step("and only the folders and columns that a job needs", async () => {

@@ -48,6 +48,7 @@ Deno.test("Table", async (t) => {
       [sales.select({ n: "NOW()" }), /now would differ/],
       [sales.select({ n: "ago(interval 1 day)" }), /ago would differ/],
       [sales.select({ n: "age(timestamp '2020-01-01')" }), /age would differ/],
+      [sales.select({ born: "timestamp '2020-01-01'" }).select({ n: "born.age()" }), /age would differ/],
       [sales.select({ s: "city collate nocase" }), /COLLATE/],
       [sales.select({ s: "columns('i.*')" }), /Name the columns/],
       [sales.select({ s: "#1" }), /Name the columns/],
@@ -170,6 +171,16 @@ Deno.test("Table", async (t) => {
       await daysAs("date").join(daysAs("timestamp"), { date: "timestamp" }, { partitions: 4 }).count(),
       7,
     );
+  });
+
+  await t.step("does not round the keys of a join", async () => {
+    const [left, right] = ["k::decimal(38,0)", "amount::decimal(10,2)"];
+    const query =
+      `from (select distinct ${left} as a from sales) join (select ${right} as b from sales) on a = b`;
+    const [whole, fractions] = [sales.select({ a: left }).distinct(), sales.select({ b: right })];
+    for (const options of [{}, { partitions: 4 }]) {
+      await same(whole.join(fractions, { a: "b" }, options), query);
+    }
   });
 
   await t.step("broadcasts a side that turns out small, and shuffles large ones", async () => {

@@ -27,7 +27,10 @@ const UNSORTABLE = /\b(?:INTERVAL|VARIANT|UNION|GEOMETRY|BIT|BIGNUM|TIME WITH TI
 interface JoinKey {
   readonly left: Column;
   readonly right: Column;
-  /** Both are cast to this type, because equal values of different types have different hashes. */
+  /**
+   * A shuffle casts both to this type, because equal values of different types have different hashes. The
+   * comparison must not: for wide decimals, the cast drops digits.
+   */
   readonly type: string;
 }
 
@@ -62,7 +65,7 @@ export async function checkJoin(
     }),
     ...added.map((column) => [column.name, of(1, column)] as const),
   ]);
-  const condition = keys.map(({ left, right, type }) => `${of(0, left)}::${type} = ${of(1, right)}::${type}`);
+  const condition = keys.map(({ left, right }) => `${of(0, left)} = ${of(1, right)}`);
   const clauseFor = (names: readonly string[]) =>
     `on ${condition.join(" and ")} ${select(names.map((name) => named(items.get(name) as string, name)))}`;
   const hashed = (side: "left" | "right") =>

@@ -93,7 +93,8 @@ export async function parse(
     if (folded(column).startsWith(RESERVED)) refuse(`names that begin with ${RESERVED} are reserved`);
     // Keywords such as `current_date` are parsed as columns.
     const name = folded(node.function_name ?? (columnOf(schema, column) === undefined ? column : ""));
-    if (OF_THE_MOMENT.test(name) || (name === "age" && node.arguments?.length === 1)) {
+    // Both `age(x)` and `x.age()` count from today.
+    if (OF_THE_MOMENT.test(name) || (name === "age" && (node.arguments?.length ?? 2) < 2)) {
       refuse(`${name} would differ between partitions. ${PASS_IT}`);
     }
     if (node.class === "FUNCTION" && unstable.has(name)) {

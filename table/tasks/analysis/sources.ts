@@ -52,7 +52,10 @@ async function matching(
   schema: Schema,
   conditions: readonly Condition[],
 ): Promise<number[]> {
-  const known = splits.map(pathColumnsOf);
+  // A row of NDJSON can have its own value for the column of a folder.
+  const known = splits.map((split) =>
+    pathColumnsOf(split.format === "ndjson" ? { ...split, fromFolders: {} } : split)
+  );
   const columns = schema.filter(({ name }) => known.every((values) => values.has(name)));
   const tests: string[] = [];
   for (const { tree, columns: used } of conditions) {

@@ -11,7 +11,7 @@ import { BadFileError } from "../../../formats/common/reader.ts";
 import { ParquetFile } from "../../../formats/parquet/parquet_file.ts";
 import type { Detail, ParquetLayout } from "../../../formats/parquet/parquet_reader.ts";
 import { sourceFiles } from "../../../formats/source_files.ts";
-import { type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
+import { displayUrl, type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
 import type { Column, Schema } from "../common/contract.ts";
 import { emptyQuery, identifier, literal, named, replaceInType, select } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
@@ -80,7 +80,7 @@ export async function parquetQuery(session: Session, split: Split, schema: Schem
   const items = schema.map(({ name, type }) => {
     const column = stored.get(name);
     return named(
-      column === undefined ? constantOf(constants.get(name), type) : `file.${identifier(column)}::${type}`,
+      column === undefined ? constantOf(constants.get(name), type) : castOf(file, column, type),
       name,
     );
   });
@@ -97,6 +97,17 @@ export async function checkUnchanged({ file, options, format }: Split): Promise<
   }
 }
 
+/** Returns the SQL for a stored column in the type of all files. Like a Bag, it rounds no integer. */
+function castOf({ url }: FileInfo, column: string, type: string): string {
+  const value = `file.${identifier(column)}`;
+  if (type !== "DOUBLE") return `${value}::${type}`;
+  const message = `${displayUrl(url)}: an integer in the column ${identifier(column)} would be rounded, ` +
+    "because other files have doubles there. Read them apart, cast the column, and use concat";
+  // DuckDB evaluates `typeof` when it plans, so other columns do not pay for the test.
+  const isRounded = `typeof(${value}) in ('BIGINT', 'UBIGINT') and ${value}::DOUBLE::HUGEINT <> ${value}`;
+  return `case when ${isRounded} then error(${literal(message)}) else ${value}::DOUBLE end`;
+}
+
 async function describeFile(session: Session, storage: Storage, file: FileInfo): Promise<Schema> {
   const path = await localPath(session, storage, file, { start: 0, end: 0, columns: [] });
   try {
@@ -108,11 +119,29 @@ async function describeFile(session: Session, storage: Storage, file: FileInfo):
   }
 }
 
-async function commonType(session: Session, types: readonly string[]): Promise<string> {
+async function commonType(session: Session, stored: readonly string[]): Promise<string> {
   // Beside a FLOAT, integers would become FLOATs, which have 7 digits.
-  const queries = types.map((type) =>
-    `(${emptyQuery([{ name: "a", type: replaceInType(type, /\bFLOAT\b/g, "DOUBLE") }])})`
-  );
+  const types = stored.map((type) => replaceInType(type, /\bFLOAT\b/g, "DOUBLE"));
+  // Where decimals would need over 38 digits, DuckDB rounds their fractions. Keep those instead, so that a
+  // value which does not fit fails its cast.
+  const common = await unionType(session, types);
+  const exact = widestDecimals(await unionType(session, types.map(narrowestDecimals)));
+  return widestDecimals(common) === exact ? common : exact;
+}
+
+/** Gives the decimals in a type the largest precision, and keeps their scales. */
+function widestDecimals(type: string): string {
+  return replaceInType(type, /\bDECIMAL\(\d+,/g, "DECIMAL(38,");
+}
+
+/** Gives the decimals in a type the smallest precision, and keeps their scales. */
+function narrowestDecimals(type: string): string {
+  const fractions = replaceInType(type, /\bDECIMAL\(\d+,(\d+)\)/g, "DECIMAL($1,$1)");
+  return replaceInType(fractions, /\bDECIMAL\(0,/g, "DECIMAL(1,");
+}
+
+async function unionType(session: Session, types: readonly string[]): Promise<string> {
+  const queries = types.map((type) => `(${emptyQuery([{ name: "a", type }])})`);
   return ((await session.describe(queries.join(" union all by name ")))[0] as Column).type;
 }
 

@@ -6,7 +6,9 @@
 import { parseType } from "../../../formats/common/columns.ts";
 import type { ReadCsvOptions, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
+import { BadRowError } from "../../../formats/common/writer.ts";
 import type { CsvColumn, CsvLayout } from "../../../formats/csv/csv_layout.ts";
+import { encoderOf } from "../../../formats/parquet/parquet_encoders.ts";
 import { identifier, literal, sqlTypeOf } from "../common/sql_text.ts";
 
 /** How DuckDB reads the plain records of a split. */
@@ -110,10 +112,11 @@ function csvValue(base: keyof typeof CSV_VALUES, { numbers }: CsvColumn, options
 }
 
 function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader | undefined {
-  const fields = declaredFields(options.columns ?? {}).filter(({ name }) =>
-    !Object.hasOwn(fromFolders, name)
-  );
+  const declared = declaredFields(options.columns ?? {});
+  const fields = declared.filter(({ name }) => !Object.hasOwn(fromFolders, name));
   if (fields.length === 0 || (layout as CsvLayout).newline !== "\n") return undefined;
+  const ofFolders = declared.filter((field) => !fields.includes(field));
+  if (!ofFolders.every((field) => fits(field, fromFolders[field.name]))) return undefined;
   // A row's own property wins over its folder, and `includePath` must not replace one.
   const { includePath = false } = options;
   const absent = [
@@ -131,6 +134,17 @@ function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader 
     columns: new Map(fields.map(({ name }) => [name, `file.${identifier(name)}`])),
     from: (path) => `read_json(${literal(path)}, ${settings}) as file where ${allPresent(fields)}`,
   };
+}
+
+/** Whether a value has the type of its column. If not, DuckDB's cast might round it. */
+function fits({ name, type }: Field<Declared>, value: unknown): boolean {
+  try {
+    encoderOf(name, type)(value);
+    return true;
+  } catch (error) {
+    if (error instanceof BadRowError) return false;
+    throw error;
+  }
 }
 
 /** Returns a condition that fails the query if a row lacks a property that it needs. */
