@@ -256,6 +256,20 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
     );
   });
 
+  await t.step("not even inside a list or a struct", async () => {
+    const table = readParquet(client, `${folder.path}/nested`);
+    await write("nested/1.parquet", "select {ids: [0.5::double], name: 'a'} as s");
+    await write("nested/2.parquet", "select {ids: [9007199254740991, null]} as s");
+    assertEquals(await table.toArray(), [
+      { s: { ids: [0.5], name: "a" } },
+      { s: { ids: [9007199254740991, null], name: null } },
+    ]);
+    for (const id of ["9007199254740993", "9223372036854775807"]) {
+      await write("nested/3.parquet", `select {ids: [${id}]} as s`);
+      await assertRejects(() => table.toArray(), Error, '3.parquet: an integer in the column "s" would be');
+    }
+  });
+
   await t.step("and only the folders and columns that a job needs", async () => {
     const path = `${folder.path}/hive`;
     await reference.rows(

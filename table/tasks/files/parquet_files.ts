@@ -100,12 +100,13 @@ export async function checkUnchanged({ file, options, format }: Split): Promise<
 /** Returns the SQL for a stored column in the type of all files. Like a Bag, it rounds no integer. */
 function castOf({ url }: FileInfo, column: string, type: string): string {
   const value = `file.${identifier(column)}`;
-  if (type !== "DOUBLE") return `${value}::${type}`;
+  if (!type.includes("DOUBLE")) return `${value}::${type}`;
   const message = `${displayUrl(url)}: an integer in the column ${identifier(column)} would be rounded, ` +
     "because other files have doubles there. Read them apart, cast the column, and use concat";
   // DuckDB evaluates `typeof` when it plans, so other columns do not pay for the test.
-  const isRounded = `typeof(${value}) in ('BIGINT', 'UBIGINT') and ${value}::DOUBLE::HUGEINT <> ${value}`;
-  return `case when ${isRounded} then error(${literal(message)}) else ${value}::DOUBLE end`;
+  const mayRound = `contains(typeof(${value}), 'BIGINT') and typeof(${value}) <> ${literal(type)}`;
+  const differs = `try(cast_to_type(${value}::${type}, ${value})) is distinct from ${value}`;
+  return `case when ${mayRound} and ${differs} then error(${literal(message)}) else ${value}::${type} end`;
 }
 
 async function describeFile(session: Session, storage: Storage, file: FileInfo): Promise<Schema> {
