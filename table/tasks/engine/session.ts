@@ -102,7 +102,9 @@ async function runSession<T>(
 }
 
 function settingsFor(bytes: number, diskBytes: number | undefined): Record<string, string> {
-  const disk = diskBytes === undefined ? {} : { max_temp_directory_size: `${Math.floor(diskBytes)}B` };
+  const disk: Record<string, string> = diskBytes === undefined
+    ? {}
+    : { max_temp_directory_size: `${Math.floor(diskBytes)}B` };
   return { ...SETTINGS, memory_limit: `${Math.floor(bytes)}B`, ...disk };
 }
 
