@@ -84,7 +84,7 @@ function roundedUp(rows: number, unit: number): number {
 function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
   const slice = taskFunction("slice", { name: "slice", shared: undefined, options: MOVING });
   const pick = piecePicker("slice");
-  /** Each task that picks a piece may copy all of them, so many pieces are cut in rounds. */
+  /** A task that selects one piece may copy all of them, so many pieces are split in several passes. */
   const cutAt = (pieces: readonly LaterPiece[], cuts: readonly number[], digest?: string): LaterPiece[][] => {
     if (cuts.length === 0 && digest === undefined) return [[...pieces]];
     const bounds = boundsOf(0, cuts.length + 1, Math.min(cuts.length + 1, BRANCHES_MAX));

@@ -170,9 +170,9 @@ Deno.test("SlurmCluster passes text to Slurm unchanged, and the token only in th
   assertEquals(await sh("sh", "-c", search, patterns, logDirectory), patterns);
   assertStringIncludes(Deno.readTextFileSync(`${logDirectory}/dask-worker-${id}.log`), "+ exec");
 
-  const stranger = { ...await Security.temporary(), tlsCaFile: cluster.security?.tlsCaFile ?? "" };
+  const untrusted = { ...await Security.temporary(), tlsCaFile: cluster.security?.tlsCaFile ?? "" };
   await assertRejects(
-    () => Client.connect(cluster.schedulerAddress, { security: stranger }),
+    () => Client.connect(cluster.schedulerAddress, { security: untrusted }),
     DistributedError,
   );
 });
