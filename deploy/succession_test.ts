@@ -37,7 +37,8 @@ async function startCluster(nWorkers: number) {
     nWorkers,
     maximum: Infinity,
     security: undefined,
-    config: new Config(),
+    // Skipping hours must not time out a connection that the cluster is just opening.
+    config: new Config([{ source: "test", settings: { "distributed.comm.timeouts.connect": "100h" } }]),
     isNameAsked: true,
     onJobRegistered: () => Promise.resolve(clock.now() + 600 * MINUTE),
     platform: { ...systemPlatform, clock },

@@ -44,11 +44,16 @@ function matches({ pattern }: AllowedSkip, skip: string): boolean {
   return pattern.endsWith("*") ? skip.startsWith(pattern.slice(0, -1)) : skip === pattern;
 }
 
-/** Returns the ERRORS section of the output of `deno test` if there is one, else the last 40 lines. */
+/**
+ * Returns the ERRORS section of the output of `deno test` if there is one, else the last 40 lines. If a test
+ * hangs, that section does not name it: it is the first that was cancelled.
+ */
 function excerpt(output: string): string[] {
   const lines = output.trimEnd().split("\n");
   const errors = lines.findIndex((line) => line.startsWith(" ERRORS"));
-  return errors < 0 ? lines.slice(-40) : lines.slice(errors, errors + 100);
+  if (errors < 0) return lines.slice(-40);
+  const cancelled = lines.filter((line) => line.includes(" ... cancelled"));
+  return [...cancelled.slice(0, 1), ...lines.slice(errors, errors + 100)];
 }
 
 function judgeStep(

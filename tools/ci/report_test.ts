@@ -52,6 +52,12 @@ Deno.test("gateReport repeats notes and errors", () => {
   for (const text of ["note: 2 retries", "sum is wrong"]) assertStringIncludes(report, text);
 });
 
+Deno.test("gateReport names a test that hung", () => {
+  const tests = "hangs ... cancelled (0ms)\nnever starts ... cancelled (0ms)";
+  const report = gateReport([step(`${tests}\n ERRORS \n0 passed, 3 failed\n`, 1)], ALLOWED).lines;
+  assertEquals(report.filter((line) => line.includes("cancelled")), ["  hangs ... cancelled (0ms)"]);
+});
+
 Deno.test("gateReport reads the ignored tests and steps in the real output of deno test", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-gate-" });
   try {
