@@ -1,4 +1,9 @@
-/** Calls the function of a task in this thread, with the loader that workers use. */
+/**
+ * Calls the function of a task in this thread, with the loader that workers use.
+ *
+ * It evaluates the source that was sent, under the URL and position of the user's file. The program's own
+ * function would see later values of its outer variables, and another program does not have it.
+ */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";

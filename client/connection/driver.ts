@@ -1,7 +1,7 @@
 /**
  * The driver of a client's state machine: it feeds in stimuli, sends the resulting messages, and notifies
  * waiting callers. One timer serves all deadlines of the machine. Each call handles its own timeouts and
- * back-off (`docs/architecture.md`, "Timers").
+ * back-off.
  */
 
 import { PLACE_LENGTH_MAX } from "../../protocol/messages/streams/client_to_scheduler.ts";

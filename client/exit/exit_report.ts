@@ -4,6 +4,9 @@
  *
  * A process that is exiting runs no more asynchronous code. So it starts a thread for the request, and blocks
  * until that is done.
+ *
+ * The thread loads slowly, so only an exit with an error waits for it. Revisit this if JavaScript lets a
+ * disposer see the error that is being thrown.
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -1,8 +1,7 @@
 /**
  * Drives the scheduler's state machine: passes stimuli to it, then carries out its effects by sending
  * messages, answering requests and emitting events. One timer serves all deadlines of the state machine. A
- * timeout or delay that concerns only one request or connection is handled by the code that serves it
- * (`docs/architecture.md`, "Timers").
+ * timeout or delay that concerns only one request or connection is handled by the code that serves it.
  */
 
 import { assert } from "../../internal/assert.ts";

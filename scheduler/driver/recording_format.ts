@@ -2,6 +2,8 @@
  * The format of a debug recording of a scheduler: JSON lines with the machine's options, and all stimuli with
  * their times. A new machine that replays the stimuli reaches the same state. A recording is not a durable
  * log.
+ *
+ * Only the version that wrote a recording can replay it, because the stimuli respond to its decisions.
  */
 
 import { type BytesCodec, fromTagged, toTagged } from "../../protocol/values/tagged_json.ts";

@@ -1,4 +1,9 @@
-/** Saves a revocation in the scheduler's configuration file, for a scheduler that has no journal. */
+/**
+ * Saves a revocation in the scheduler's configuration file, for a scheduler that has no journal.
+ *
+ * The file is edited as text, because a YAML writer would drop its comments. Each candidate edit is parsed
+ * again, and used only if the list has gained the id and nothing else has changed.
+ */
 
 import { parse as parseYaml } from "@std/yaml/parse";
 import { writeFile } from "node:fs/promises";

@@ -1,4 +1,7 @@
-/** Limits the rate at which a scheduler signs certificates. Requests wait for their turn; none is refused. */
+/**
+ * Limits the rate at which a scheduler signs certificates. Requests wait for their turn and none is refused,
+ * so that a thousand workers can start at once.
+ */
 
 import { onAbort } from "../../internal/async/abort.ts";
 import type { Clock } from "../../internal/async/clock.ts";

@@ -2,6 +2,8 @@
  * Creates, locks and cleans up workers' directories inside the shared scratch directory (`WorkSpace` in
  * `distributed/diskutils.py`). Whoever owns the shared directory can replace its contents. Another user may
  * create or replace that directory at any time, so its owner is checked on every use.
+ *
+ * A lock marks a directory as in use. A process id would not do, because containers reuse them.
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";

@@ -1,4 +1,10 @@
-/** Writes and reads spill files, in a directory private to this worker (`distributed/spill.py`). */
+/**
+ * Writes and reads spill files, in a directory private to this worker (`distributed/spill.py`).
+ *
+ * Results share a file of about 32 MiB, because a file per small result costs more than the result. A file is
+ * deleted with its last live result. Offsets, headers and checksums stay in memory, so the files last only as
+ * long as their worker.
+ */
 
 import { crc32 } from "node:zlib";
 import { getLogger } from "../../runtime/config/logging.ts";

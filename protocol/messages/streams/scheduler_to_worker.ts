@@ -1,6 +1,6 @@
 /**
  * Stream messages from the scheduler to a worker; the other direction is in `worker_to_scheduler.ts`. The
- * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
  */
 
 import { parseEndJobProgram } from "./detached_programs.ts";

@@ -1,6 +1,6 @@
 /**
  * Stream messages from a worker to the scheduler; the other direction is in `scheduler_to_worker.ts`. The
- * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
  */
 
 import type { Serialized } from "../../msgpack/serialized.ts";

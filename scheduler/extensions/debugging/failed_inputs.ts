@@ -1,6 +1,9 @@
 /**
  * Keeps the inputs of the first failures of each job, for as long as those tasks stay failed. Programs can't
  * tell: an input is given up before a retry or a new call could get it in place of a new result.
+ *
+ * They are kept because a replay must not run an impure input again. An input is also given up when it is
+ * lost, when no worker can take it, and when a result that it was computed from changes.
  */
 
 import { sum } from "../../../internal/sum.ts";

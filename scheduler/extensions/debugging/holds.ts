@@ -1,4 +1,9 @@
-/** Keeps results in memory for debugging, but never has one computed again after its loss. */
+/**
+ * Keeps results in memory for debugging, but never has one computed again after its loss.
+ *
+ * The scheduler holds and fetches the inputs of a replay, because a client's interest would restart a lost
+ * task.
+ */
 
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
 import { KEPT_INPUTS } from "../../state/model/kept_inputs.ts";

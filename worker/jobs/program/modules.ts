@@ -1,6 +1,9 @@
 /**
  * Makes the uploaded modules of a job importable under their original URLs, so that `import.meta.url` and
  * stack traces are as on the submitter's machine. Nothing is written to disk.
+ *
+ * In a temporary folder, paths that are built from `import.meta.url` would point into that folder, and output
+ * written there would be lost.
  */
 
 import process from "node:process";

@@ -11,6 +11,7 @@
  * 4. No client learns of a value that a restart could lose or change unnoticed, before its commit. While
  *    commits fail, such a value is marked as `uncommitted` instead, and the client notices the restart.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
+ *    Otherwise a restarted scheduler would have to assume that every rate was just used up.
  */
 
 import { assert } from "../../../../internal/assert.ts";

@@ -3,6 +3,9 @@
  *
  * This package's code shares its realm and built-ins with the tasks. A modified built-in could make it lose
  * results or hang, and could break the next task.
+ *
+ * Capturing the built-ins in this package's code would protect only that code, not the next task. Revisit
+ * this if `ShadowRealm` can load modules.
  */
 
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, isExtensible, ownKeys } = Reflect;

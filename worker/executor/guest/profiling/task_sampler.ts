@@ -2,6 +2,10 @@
  * Samples this thread on demand. Deno can't attach a profiler to another thread, so the thread starts and
  * stops its own. It finds the executor's command in shared memory: when it is idle, after a task, or at a
  * stop check.
+ *
+ * Deno's inspector reaches other threads only through a debugging port, which would let any local user run
+ * code in the worker. Revisit this if `Session.connectToMainThread` and `NodeWorker.enable` work: any code
+ * could then be sampled.
  */
 
 import { messageOf } from "../../../../internal/errors.ts";
