@@ -127,6 +127,7 @@ function typeOf({ element, children }: SchemaTree): Stored {
   const annotation = element.converted_type ?? element.logical_type?.type;
   const under = group.element.name;
   delete element.converted_type;
+  delete element.logical_type;
   if (children.length === 1 && group.element.repetition_type === "REPEATED") {
     const isMap = annotation === "MAP" || annotation === "MAP_KEY_VALUE";
     const [first, second, third] = group.children;

@@ -55,6 +55,16 @@ Deno.test("readParquet verifies the checksums of pages", async () => {
   await assertRejects(() => readRows("parquet", folder.file("b.parquet", bytes)), Error, "checksum");
 });
 
+Deno.test("readParquet reads pyarrow's maps, which have a logical type", async () => {
+  using folder = new Folder();
+  const path = `${folder.path}/a.parquet`;
+  const script = "import pyarrow as pa, pyarrow.parquet as pq, sys; " +
+    "maps = pa.array([{'a': 1, 'b': None}, {}, None], pa.map_(pa.string(), pa.int32())); " +
+    "pq.write_table(pa.table({'m': maps}), sys.argv[1])";
+  assertEquals((await runToEnd({ command: [pythonProgram(), "-c", script, path] })).code, 0);
+  assertEquals(await readRows("parquet", path), [{ m: { a: 1, b: null } }, { m: {} }, { m: null }]);
+});
+
 Deno.test("readParquet reads a row group in slices and in blocks, wherever pyarrow has ended its pages", async () => {
   using folder = new Folder();
   const script = fileURLToPath(new URL("pages.py", import.meta.url));
