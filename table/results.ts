@@ -37,8 +37,7 @@ export function writerOf(stages: Stages, given: Stage): PartWriter {
   const stage = stages.job.isCached ? stages.reading("write", { kind: "pieces" }, pieces(), 0) : given;
   return {
     parts(destination) {
-      const kind = destination.sink.options.singleFile ? "stage" : "write";
-      return stages.passes(stage, "write", { kind, destination }, IMPURE);
+      return stages.passes(stage, "write", { kind: "write", destination }, IMPURE);
     },
     merge(destination, paths) {
       const staged = stages.reading("write", { kind: "staged", destination }, [paths], 0);

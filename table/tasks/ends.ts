@@ -40,8 +40,6 @@ export async function endPass(
       return await divide(session, table, end.keys, bounds, skipped);
     case "write":
       return output(await (await import("./writers.ts")).writeRows(session, table, end.destination, index));
-    case "stage":
-      return output(await (await import("./writers.ts")).stageRows(session, table, end.destination, index));
     case "merge":
       return await (await import("./writers.ts")).writeAllRows(session, table, end.destination);
   }

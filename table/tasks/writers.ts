@@ -17,7 +17,10 @@ import type { Session } from "./engine/session.ts";
 /** With `partitionBy`: the column with the number of a row's folder. */
 const FOLDER = `${RESERVED}folder`;
 
-/** Writes a temporary table as the part at `index`. */
+/**
+ * Writes a temporary table as the part at `index`. For `singleFile`, it only stores the rows for
+ * {@linkcode writeAllRows}.
+ */
 export async function writeRows(
   session: Session,
   table: string,
@@ -26,6 +29,11 @@ export async function writeRows(
 ): Promise<Part> {
   await checkOwner(destination);
   const { sink } = destination;
+  if (sink.options.singleFile) {
+    const local = await writeDatabase(session, `from ${table}`, { rows: 0, bytes: 0 });
+    const file = await upload(destination, local, `rows/${index}`, sink.path);
+    return { files: [file], rows: 0, unseen: [], folderTypes: [] };
+  }
   const schema = await session.describe(table);
   if (sink.format !== "parquet") {
     return await writePart(withColumns(destination, schema), index, textRows(session, table, destination));
@@ -43,19 +51,6 @@ export async function writeRows(
     }
   }
   return { files, rows, unseen: [], folderTypes: [...folderTypes] };
-}
-
-/** For `singleFile`: stores the rows of the partition at `index` for {@linkcode writeAllRows}. */
-export async function stageRows(
-  session: Session,
-  table: string,
-  destination: Destination,
-  index: number,
-): Promise<Part> {
-  await checkOwner(destination);
-  const local = await writeDatabase(session, `from ${table}`, { rows: 0, bytes: 0 });
-  const file = await upload(destination, local, `rows/${index}`, destination.sink.path);
-  return { files: [file], rows: 0, unseen: [], folderTypes: [] };
 }
 
 /** Writes a temporary table as the one file of an output, even if it has no rows. */

@@ -159,8 +159,8 @@ export type End =
    * A Piece for each range between `bounds`, by the column `TARGET`. A recomputed one has the same `keys`.
    */
   | { readonly kind: "divide"; readonly keys: Schema }
-  /** An Output of a Part. `stage` only stores the rows, for the pass that writes a single file. */
-  | { readonly kind: "write" | "stage"; readonly destination: Destination }
+  /** An Output of a Part. For a single file, it only stores the rows, which `merge` then writes. */
+  | { readonly kind: "write"; readonly destination: Destination }
   | { readonly kind: "merge"; readonly destination: Destination }; // a Part
 
 /** The work of a task. */
