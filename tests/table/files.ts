@@ -185,6 +185,12 @@ Deno.test("A Table gives NDJSON the columns of its folders", async (t) => {
     const path = folder.file("year=2.6/a.ndjson", '{"n":1}\n');
     await assertRejects(() => read(path).toArray(), Error, 'the column "year" has the type int32');
   });
+
+  await t.step("and does not parse their text as JSON", async () => {
+    const path = folder.file("zip=1e3/a.ndjson", '{"n":1}\n');
+    const table = readNdjson(cluster.client, path, { columns: { n: "int32", zip: "json" } });
+    assertEquals(await table.toArray(), [{ n: 1, zip: "1e3" }]);
+  });
 });
 
 const TYPED =
@@ -268,6 +274,39 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
       await write("nested/3.parquet", `select {ids: [${id}]} as s`);
       await assertRejects(() => table.toArray(), Error, '3.parquet: an integer in the column "s" would be');
     }
+  });
+
+  await t.step("nor one that is stored as a decimal, whose fraction may be rounded", async () => {
+    const path = `${folder.path}/decimals`;
+    await write("decimals/1.parquet", "select 0.5::double as d, {id: 1::bigint, d: 0.5::double} as s");
+    await write("decimals/2.parquet", "select 2.49999999999999999999 as d, {id: 2::bigint, d: d} as s");
+    assertEquals(await readParquet(client, path).toArray(), await bag.readParquet(client, path).toArray());
+    await write("decimals/3.parquet", "select 9007199254740993::decimal(38,0) as d");
+    await assertRejects(
+      () => readParquet(client, path).toArray(),
+      Error,
+      '3.parquet: an integer in the column "d" would be rounded',
+    );
+  });
+
+  await t.step("nor the value of a folder, if other files store its column", async () => {
+    const path = `${folder.path}/moved`;
+    await write("moved/old.parquet", "select 1 as n, 2023 as year, 1 as size, date '2024-01-01' as day");
+    await write("moved/year=2024/size=2.6/day=2024-01-02T10%3A00%3A00/new.parquet", "select 2 as n");
+    const table = readParquet(client, path);
+    assertEquals(await table.toArray(), await bag.readParquet(client, path).toArray());
+    assertEquals(await table.schema(), { n: "INTEGER", year: "INTEGER", size: "DOUBLE", day: "TIMESTAMP" });
+  });
+
+  await t.step("with the fields that a Bag gives a struct, or not at all", async () => {
+    const path = `${folder.path}/fields`;
+    await write("fields/1.parquet", "select 1 as n, [{userId: 1}] as users");
+    await write("fields/2.parquet", "select 2 as n, [{userid: 2}] as users");
+    const table = readParquet(client, path);
+    assertEquals(await table.filter("n > 0").toArray(), await bag.readParquet(client, path).toArray());
+    await write("fields/3.parquet", "select 3 as n, [{user_id: 3}] as users");
+    await assertRejects(() => table.toArray(), TypeError, 'the column "users" has fields whose names');
+    assertEquals(await table.select("n").toArray(), [{ n: 1 }, { n: 2 }, { n: 3 }]);
   });
 
   await t.step("and only the folders and columns that a job needs", async () => {

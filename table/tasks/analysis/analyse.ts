@@ -34,11 +34,11 @@ async function analyse(session: Session, { nodes, use }: Query, method: string):
       checked.push(await check(session, node, inputs, checked.length));
     }
     await checkUse(session, use, (checked.at(-1) as Checked).schema);
+    return { steps: await plan(nodes, checked) };
   } catch (error) {
     if (!(error instanceof Refusal || error instanceof QueryError || error instanceof TypeError)) throw error;
     return { refusal: `${nodes[checked.length]?.method ?? method}: ${error.message}` };
   }
-  return { steps: await plan(nodes, checked) };
 }
 
 async function check(

@@ -3,6 +3,7 @@
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Column, Operator, Schema } from "../common/contract.ts";
 import {
+  cast,
   columnOf,
   emptyQuery,
   folded,
@@ -88,15 +89,19 @@ export async function checkJoin(
 
 async function joinKey(session: Session, left: Column, right: Column): Promise<JoinKey> {
   if (left.type === right.type) return { left, right, type: left.type };
+  const [a, b] = [left, right].map(({ name, type }) => `${quoted(name)} (${type})`);
+  const refusal = `the keys ${a} and ${b} have no common type. Cast one with withColumns`;
+  let type: string;
   try {
     const sides = emptyQuery([{ name: "a", type: left.type }, { name: "b", type: right.type }]);
-    const [common] = await session.describe(`select coalesce(a, b) from (${sides})`);
-    return { left, right, type: (common as Column).type };
+    type = ((await session.describe(`select coalesce(a, b) from (${sides})`))[0] as Column).type;
   } catch (cause) {
     if (!(cause instanceof QueryError)) throw cause;
-    const [a, b] = [left, right].map(({ name, type }) => `${quoted(name)} (${type})`);
-    throw new Refusal(`the keys ${a} and ${b} have no common type. Cast one with withColumns`, { cause });
+    throw new Refusal(refusal, { cause });
   }
+  // `=` parses JSON as the other type. So 1 equals 1.0, but as JSON they would not meet in a shuffle.
+  if (type === "JSON" && left.type !== "VARCHAR" && right.type !== "VARCHAR") throw new Refusal(refusal);
+  return { left, right, type };
 }
 
 /** Checks `sort`. */
@@ -155,7 +160,7 @@ export async function checkConcat(session: Session, inputs: readonly Schema[]): 
   const clauseFor = (input: Schema, wanted: Schema) =>
     select(
       wanted.map(({ name, type }) =>
-        named(`${columnOf(input, name) ? identifier(name) : "null"}::${type}`, name)
+        named(cast(columnOf(input, name) ? identifier(name) : "null", type), name)
       ),
     );
   return {

@@ -93,8 +93,8 @@ export async function parse(
     if (folded(column).startsWith(RESERVED)) refuse(`names that begin with ${RESERVED} are reserved`);
     // Keywords such as `current_date` are parsed as columns.
     const name = folded(node.function_name ?? (columnOf(schema, column) === undefined ? column : ""));
-    // Both `age(x)` and `x.age()` count from today.
-    if (OF_THE_MOMENT.test(name) || (name === "age" && (node.arguments?.length ?? 2) < 2)) {
+    // With one argument, `age` counts from today.
+    if (OF_THE_MOMENT.test(name) || (name === "age" && argumentCount(node, schema) === 1)) {
       refuse(`${name} would differ between partitions. ${PASS_IT}`);
     }
     if (node.class === "FUNCTION" && unstable.has(name)) {
@@ -151,6 +151,13 @@ export function* nodesOf(part: unknown): Generator<Tree> {
 export function rewritten(tree: Tree, replace: (node: Tree) => Tree): Tree {
   const text = JSON.stringify(tree, (_, part) => part?.class === undefined ? part : replace(part));
   return parseJson(text, rawJSON) as Tree;
+}
+
+/** Returns the number of arguments of a call. In `a.f(b)`, the column `a` is the first. */
+function argumentCount({ arguments: given = [], qualified_name }: Tree, schema: Schema): number {
+  const [receiver] = qualified_name?.path.slice(0, -1) ?? [];
+  const isMethod = receiver !== undefined && (given.length === 0 || columnOf(schema, receiver) !== undefined);
+  return given.length + (isMethod ? 1 : 0);
 }
 
 async function serialized(session: Session, query: string): Promise<Statements> {

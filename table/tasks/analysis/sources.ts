@@ -2,12 +2,13 @@
 
 import { fromBytes } from "../../../collection/tasks/pieces.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
+import { quoted } from "../../../formats/common/reader.ts";
 import { displayUrl } from "../../../storage/storage.ts";
 import type { Operator, Schema } from "../common/contract.ts";
 import { columnOf, namesOf, RESERVED } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf, withPathColumns } from "../files/path_columns.ts";
-import { parquetSchema } from "../files/parquet_files.ts";
+import { columnWithOtherFields, parquetSchema } from "../files/parquet_files.ts";
 import { textSchema } from "../files/text_files.ts";
 import { type Checked, checkNames, type Condition, describe, plainNames } from "./checked.ts";
 import { print, Refusal } from "./formulas.ts";
@@ -34,6 +35,14 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
     schema,
     passes: [],
     async plan(wanted, conditions) {
+      const [first] = splits;
+      const other = first?.format === "parquet" && await columnWithOtherFields(session, first, wanted);
+      if (other) {
+        throw new Refusal(
+          `the column ${quoted(other.name)} has fields whose names differ only in case or spacing. ` +
+            "Leave it out with select, or read the files as a Bag, and pass that to fromBag",
+        );
+      }
       const packs = await matching(session, splits, schema, conditions);
       const [read, all] = [packs.map((index) => splits[index] as Split), splits]
         .map((some) => new Set(some.map(({ file }) => file.url)).size);

@@ -61,6 +61,11 @@ export function named(expression: string, name: string): string {
   return `${expression} as ${identifier(name)}`;
 }
 
+/** Returns an expression in another type. `::` would not rename fields that differ only in case. */
+export function cast(expression: string, type: string): string {
+  return type.includes("STRUCT") ? `cast_to_type(${expression}, null::${type})` : `(${expression})::${type}`;
+}
+
 /** Returns the query that applies some clauses to the rows of `query`, one after the other. */
 export function applied(query: string, ...clauses: readonly Clause[]): string {
   return clauses.reduce((input, clause) => `from (${input}) as ${RESERVED}rows ${clause}`, query);

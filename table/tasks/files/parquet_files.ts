@@ -7,14 +7,17 @@ import { open } from "node:fs/promises";
 import { sep } from "node:path";
 import { mapConcurrently } from "../../../formats/common/concurrency.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
+import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { BadFileError } from "../../../formats/common/reader.ts";
 import { ParquetFile } from "../../../formats/parquet/parquet_file.ts";
 import type { Detail, ParquetLayout } from "../../../formats/parquet/parquet_reader.ts";
 import { sourceFiles } from "../../../formats/source_files.ts";
-import { displayUrl, type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
+import { type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
 import type { Column, Schema } from "../common/contract.ts";
-import { emptyQuery, identifier, literal, named, replaceInType, select } from "../common/sql_text.ts";
+import { identifier, literal, named, select } from "../common/sql_text.ts";
+import type { Type } from "../engine/duckdb.ts";
 import { QueryError, type Session } from "../engine/session.ts";
+import { castOf, commonType, hasFieldsOf, widenedFor } from "./parquet_types.ts";
 import { constantOf, pathColumnsOf } from "./path_columns.ts";
 
 /** DuckDB's name for the position of a row in its file. */
@@ -62,12 +65,26 @@ export async function parquetSchema(
   }
   const schema: Column[] = [];
   for (const [name, { filled, empty }] of types) {
-    schema.push({
-      name,
-      type: filled.size > 1 ? await commonType(session, [...filled]) : [...filled][0] ?? empty,
-    });
+    const stored = filled.size > 1 ? await commonType(session, [...filled]) : [...filled][0] ?? empty;
+    // Other files may have the column in the name of their folder.
+    const values = splits.flatMap(({ fromFolders = {} }) =>
+      Object.hasOwn(fromFolders, name) ? [fromFolders[name]] : []
+    );
+    schema.push({ name, type: await widenedFor(session, stored, values) });
   }
   return schema;
+}
+
+/** Returns a column of `schema` in which DuckDB would give a struct other fields than a Bag does. */
+export async function columnWithOtherFields(
+  session: Session,
+  split: Split,
+  schema: Schema,
+): Promise<Column | undefined> {
+  const nested = schema.filter(({ type }) => type.includes("STRUCT"));
+  const types = await session.typesOf(nested.map(({ type }) => type));
+  const inBag = new Map(layoutOf(split).map(({ name, type }) => [name, type]));
+  return nested.find(({ name }, i) => !hasFieldsOf(types[i] as Type, inBag.get(name) as Declared));
 }
 
 /** Returns the query for the columns `schema` of a split. */
@@ -97,18 +114,6 @@ export async function checkUnchanged({ file, options, format }: Split): Promise<
   }
 }
 
-/** Returns the SQL for a stored column in the type of all files. Like a Bag, it rounds no integer. */
-function castOf({ url }: FileInfo, column: string, type: string): string {
-  const value = `file.${identifier(column)}`;
-  if (!type.includes("DOUBLE")) return `${value}::${type}`;
-  const message = `${displayUrl(url)}: an integer in the column ${identifier(column)} would be rounded, ` +
-    "because other files have doubles there. Read them apart, cast the column, and use concat";
-  // DuckDB evaluates `typeof` when it plans, so other columns do not pay for the test.
-  const mayRound = `contains(typeof(${value}), 'BIGINT') and typeof(${value}) <> ${literal(type)}`;
-  const differs = `try(cast_to_type(${value}::${type}, ${value})) is distinct from ${value}`;
-  return `case when ${mayRound} and ${differs} then error(${literal(message)}) else ${value}::${type} end`;
-}
-
 async function describeFile(session: Session, storage: Storage, file: FileInfo): Promise<Schema> {
   const path = await localPath(session, storage, file, { start: 0, end: 0, columns: [] });
   try {
@@ -118,32 +123,6 @@ async function describeFile(session: Session, storage: Storage, file: FileInfo):
     const reason = `DuckDB can't read it (${cause.message}). Read it as a Bag, and use fromBag.`;
     throw new BadFileError(file, undefined, reason, { cause });
   }
-}
-
-async function commonType(session: Session, stored: readonly string[]): Promise<string> {
-  // Beside a FLOAT, integers would become FLOATs, which have 7 digits.
-  const types = stored.map((type) => replaceInType(type, /\bFLOAT\b/g, "DOUBLE"));
-  // Where decimals would need over 38 digits, DuckDB rounds their fractions. Keep those instead, so that a
-  // value which does not fit fails its cast.
-  const common = await unionType(session, types);
-  const exact = widestDecimals(await unionType(session, types.map(narrowestDecimals)));
-  return widestDecimals(common) === exact ? common : exact;
-}
-
-/** Gives the decimals in a type the largest precision, and keeps their scales. */
-function widestDecimals(type: string): string {
-  return replaceInType(type, /\bDECIMAL\(\d+,/g, "DECIMAL(38,");
-}
-
-/** Gives the decimals in a type the smallest precision, and keeps their scales. */
-function narrowestDecimals(type: string): string {
-  const fractions = replaceInType(type, /\bDECIMAL\(\d+,(\d+)\)/g, "DECIMAL($1,$1)");
-  return replaceInType(fractions, /\bDECIMAL\(0,/g, "DECIMAL(1,");
-}
-
-async function unionType(session: Session, types: readonly string[]): Promise<string> {
-  const queries = types.map((type) => `(${emptyQuery([{ name: "a", type }])})`);
-  return ((await session.describe(queries.join(" union all by name ")))[0] as Column).type;
 }
 
 function reader(path: string): string {

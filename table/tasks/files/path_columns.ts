@@ -23,7 +23,7 @@ export function withPathColumns(own: Schema, { options }: Source, splits: readon
   for (const { name } of own) values.delete(name);
   const added = Array.from(
     values,
-    ([name, all]): Column => ({ name, type: typeOf(all.map(([, value]) => value)) }),
+    ([name, all]): Column => ({ name, type: pathTypeOf(all.map(([, value]) => value)) }),
   );
   const name = pathName(options);
   return [...own, ...added, ...name === undefined ? [] : [{ name, type: "VARCHAR" }]];
@@ -32,6 +32,7 @@ export function withPathColumns(own: Schema, { options }: Source, splits: readon
 /** Returns the SQL for a value of such a column. */
 export function constantOf(value: unknown, type: string): string {
   if (value === null || value === undefined) return `null::${type}`;
+  if (type === "JSON") return `(${literal(JSON.stringify(value))})::JSON`;
   return `(${literal(value instanceof Date ? value.toISOString().slice(0, -1) : String(value))})::${type}`;
 }
 
@@ -39,7 +40,8 @@ function pathName({ includePath = false }: Source["options"]): string | undefine
   return includePath === false ? undefined : includePath === true ? "path" : includePath;
 }
 
-function typeOf(values: readonly unknown[]): string {
+/** Returns the type of a column that has these values of folders. */
+export function pathTypeOf(values: readonly unknown[]): string {
   const present = values.filter((value) => value !== null);
   if (!(present[0] instanceof Date)) return TYPES[typeof present[0]] ?? "VARCHAR";
   return present.every((date) => Number(date) % DAY_MS === 0) ? "DATE" : "TIMESTAMP";
