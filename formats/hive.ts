@@ -10,6 +10,7 @@ import { BadRowError, typeName } from "./common/writer.ts";
 /** Matches the name of such a folder. */
 export const HIVE_FOLDER = /^([^=]+)=([^=]*)$/;
 const NULL = "__HIVE_DEFAULT_PARTITION__";
+const NOT_NULLABLE = new BadValue('is null. To allow that, add "?" to its type.');
 /** The type in which the text is read, for each type of a column that does not stay text. */
 const PLAIN_TYPES: Readonly<Record<string, keyof ColumnValues>> = {
   number: "number",
@@ -66,7 +67,7 @@ export function folderValues(
   files: readonly HiveFile[],
   source: Source,
 ): (file: HiveFile, columns: readonly FileColumn[]) => Record<string, unknown> {
-  const { format, options } = source;
+  const { format } = source;
   const names = [...new Set(files.flatMap((file) => [...folderColumnsOf(file, source).keys()]))];
   const converters = new Map<string, Converter>();
   return (file, columns) => {
@@ -79,7 +80,7 @@ export function folderValues(
           name,
           textConverter(
             own?.type ?? `${defaultType(name, files, format)}${format === "csv" ? "" : "?"}`,
-            options,
+            source,
           ),
         );
       }
@@ -98,11 +99,13 @@ export function folderValues(
 type Converter = (text: string | null) => unknown;
 
 /** @param type A type of CSV, or the kind of one of Parquet. */
-function textConverter(type: string, { dateFormat, nulls }: Source["options"]): Converter {
+function textConverter(type: string, { format, options: { dateFormat, nulls } }: Source): Converter {
   const [base, mark] = [type.replace("?", ""), type.endsWith("?") ? "?" : ""];
   const as = (plain: string): Converter => {
     const convert = converterOf(`${plain}${mark}` as ColumnType, { decimal: ".", dateFormat, nulls });
-    return (text) => plain === "string" && text === "" ? text : convert(text ?? "");
+    // Only CSV has no null apart from the empty string.
+    const ofNull = mark === "" && format !== "csv" ? NOT_NULLABLE : convert("");
+    return (text) => text === null ? ofNull : plain === "string" && text === "" ? text : convert(text);
   };
   if (!base.startsWith("timestamp")) return as(PLAIN_TYPES[base] ?? "string");
   const toDate = as("date");

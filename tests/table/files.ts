@@ -186,6 +186,13 @@ Deno.test("A Table gives NDJSON the columns of its folders", async (t) => {
     await assertRejects(() => read(path).toArray(), Error, 'the column "year" has the type int32');
   });
 
+  await t.step("and does not take null for an empty string", async () => {
+    const path = folder.file("city=__HIVE_DEFAULT_PARTITION__/a.ndjson", '{"n":1}\n');
+    const cities = (city: "string" | "string?") => readNdjson(cluster.client, path, { columns: { city } });
+    assertEquals(await cities("string?").toArray(), [{ city: null }]);
+    await assertRejects(() => cities("string").toArray(), Error, 'in the folder "city" is null');
+  });
+
   await t.step("and does not parse their text as JSON", async () => {
     const path = folder.file("zip=1e3/a.ndjson", '{"n":1}\n');
     const table = readNdjson(cluster.client, path, { columns: { n: "int32", zip: "json" } });
