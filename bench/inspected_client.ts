@@ -72,6 +72,19 @@ async function newFunction(count: number): Promise<number> {
   return performance.now() - start;
 }
 
+/** Submits closures that differ only in an outer variable, all at once. Returns milliseconds. */
+async function closures(count: number): Promise<number> {
+  const inputs = distinct(count);
+  const increment = (x: number) => x + 1;
+  const start = performance.now();
+  const futures = inputs.map((x) => client.submit(() => increment(x)));
+  const values = await client.gather(futures);
+  const ms = performance.now() - start;
+  check(values.every((value, i) => value === (inputs[i] ?? NaN) + 1));
+  release(futures);
+  return ms;
+}
+
 /** Sends `count` `who_has` requests, one after the other. Returns milliseconds. */
 async function rpc(count: number): Promise<number> {
   using future = client.submit((x: number) => x + 1, used++);
@@ -143,6 +156,6 @@ function drop(): void {
 }
 
 Object.assign(globalThis, {
-  bench: { merge, mapGather, latency, newFunction, rpc, bulk, scatter, mixed, hold, drop },
+  bench: { merge, mapGather, latency, newFunction, closures, rpc, bulk, scatter, mixed, hold, drop },
 });
 Deno.stdout.writeSync(new TextEncoder().encode("Ready\n"));

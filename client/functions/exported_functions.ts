@@ -189,8 +189,8 @@ function exportsOf(url: string): Exports | undefined {
   const file = url.startsWith("npm:") ? tryResolveHere(url) : url;
   // `require` can't address a module whose URL has a query, and would load another instance of it.
   if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
-  if (!isUploaded(file) && !runtime.may({ name: "read", path: new URL(file) })) return undefined;
   if (exportsByFile.has(file)) return exportsByFile.get(file);
+  if (!isUploaded(file) && !runtime.may({ name: "read", path: new URL(file) })) return undefined;
   try {
     return exportsByFile.set(file, required(file)).get(file);
   } finally {

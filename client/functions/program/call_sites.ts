@@ -12,15 +12,18 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../../internal/v8/raw_stacks.ts";
-import { type Position, positionOf, withPlaces } from "../../../protocol/messages/functions/task_frames.ts";
+import {
+  type Position,
+  positionOf,
+  PREFIX,
+  withPlaces,
+} from "../../../protocol/messages/functions/task_frames.ts";
 import { shortName } from "../../../internal/short_names.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { localTexts } from "../modules/module_graph.ts";
 
 /** Maximum number of remembered functions. */
 const SITES_MAX = 10_000;
-/** Number of characters before the function in the source that a worker evaluates: `"use strict";(`. */
-const PREFIX = 14;
 /** Maximum number of files that are searched for a function. */
 const FILES_MAX = 1000;
 /**
@@ -155,7 +158,7 @@ export function callingFile(): string | undefined {
 
 /** Returns the URLs of the user modules on the stack, innermost first. This is slow. */
 export function callingFiles(): string[] {
-  return [...new Set(Array.from(userCalls(runningStack()), urlOf))];
+  return [...new Set(Array.from(userFrames(runningStack()), urlOf))];
 }
 
 function runningCall(): Call | undefined {
@@ -180,11 +183,13 @@ function readStacks(): void {
 
 /** Returns the position where user code called this package. */
 function userCallSite(stack: Stack): Call | undefined {
-  return userCalls(stack).next().value;
+  const [first] = userFrames(stack);
+  if (first === undefined) return undefined;
+  return { file: first.file, position: `${first.frame.getLineNumber()}:${first.frame.getColumnNumber()}` };
 }
 
-/** Yields the positions in user code that are on a stack, innermost first. */
-function* userCalls(stack: Stack): Generator<Call, undefined> {
+/** Yields the frames of user code that are on a stack, innermost first. */
+function* userFrames(stack: Stack): Generator<{ readonly file: string; readonly frame: RawFrame }> {
   // In a bundle, user code and this package share one file, so their frames can't be told apart.
   if (IS_BUNDLED) return;
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
@@ -193,12 +198,12 @@ function* userCalls(stack: Stack): Generator<Call, undefined> {
     const file = frame.getScriptNameOrSourceURL(); // a path for scripts that are not modules
     if (typeof file !== "string" || OWN.some((folder) => file.startsWith(folder))) continue;
     if (isAbsolute(file) ? OWN_PATHS.some((folder) => file.startsWith(folder)) : !MODULE.test(file)) continue;
-    yield { file, position: `${frame.getLineNumber()}:${frame.getColumnNumber()}` };
+    yield { file, frame };
   }
 }
 
 /** Returns the module's URL. It is computed on demand, as that takes longer than finding the call. */
-function urlOf({ file }: Call): string {
+function urlOf({ file }: Pick<Call, "file">): string {
   return isAbsolute(file) ? pathToFileURL(file).href : file;
 }
 
@@ -223,7 +228,7 @@ function partsOf(position: Position): readonly [site: Site | undefined, line: nu
 function isInWrapper(position: Position | undefined): boolean {
   if (position === undefined) return false;
   const [site, line, column] = partsOf(position);
-  return line === 1 && column <= PREFIX + (site?.before ?? 0);
+  return line === 1 && column <= PREFIX.length + (site?.before ?? 0);
 }
 
 function placeOf(site: Site | undefined, line: number, column: number): string {
@@ -359,7 +364,7 @@ function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
   return (line, column) => {
     const own: [number, number] = [
       firstLine + line - 1,
-      line === 1 ? firstColumn + Math.max(column - 1 - PREFIX, 0) : column - 1,
+      line === 1 ? firstColumn + Math.max(column - 1 - PREFIX.length, 0) : column - 1,
     ];
     const [row, cell] = original === undefined ? own : original(...own) ?? [];
     return row === undefined || cell === undefined ? undefined : `${file}:${row + 1}:${cell + 1}`;

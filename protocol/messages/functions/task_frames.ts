@@ -3,6 +3,9 @@
  * client that submitted a function can tell the places in the user's files.
  */
 
+/** The wrapper that precedes a function's source on line 1. The columns of positions include it. */
+export const PREFIX: string = `"use strict";(()=>(`;
+
 /** A position in a function as it was sent: the first digits of its hash, a line and a column, from 1. */
 export type Position = `${string}:${number}:${number}`;
 

@@ -49,7 +49,7 @@ import { FunctionLoadError } from "./function_load_error.ts";
 import { localCode, type RelocatedSource } from "./local_code.ts";
 import { previewOf } from "./preview_function.ts";
 import { ProgramClasses } from "./program_classes.ts";
-import { noteInsertions, PREFIX } from "./stack_positions.ts";
+import { noteInsertions } from "./stack_positions.ts";
 import { CHECKS, type CheckSnippets, withChecks } from "../guards/cancellation_checks.ts";
 
 /**
@@ -382,6 +382,14 @@ const TASK_NAMES = { currentTask, workerClient: loadWorkerClient, Reschedule };
 /** Matches source that may use one of `TASK_NAMES`, possibly spelled with Unicode escapes. */
 const TASK_NAME = /currentTask|workerClient|Reschedule|\\u/;
 
+/** Maximum number of entries in `factories`. */
+const FACTORIES_MAX = 100;
+/**
+ * Compiled code by its text. Each call of one creates a new function. Closures that differ only in their
+ * values have different bodies, but are thus compiled once.
+ */
+const factories = new Map<string, TaskFunction>();
+
 /**
  * Evaluates the source of a function, with `names` in scope in addition to the globals.
  *
@@ -396,18 +404,16 @@ function evaluate(
   names: Readonly<Record<string, unknown>>,
   relocated?: RelocatedSource,
 ): unknown {
-  const parameters = Object.keys(names).join();
-  // Most functions use none of the names, and compile faster without a wrapper function.
-  const isPlain = parameters === "";
   // Strict mode, like the module that the function came from. The prefix adds no line, to keep line numbers.
-  const prefix = isPlain ? PREFIX : `"use strict";((${parameters})=>(`;
-  const end = isPlain ? ")" : "))";
+  const prefix = `"use strict";((${Object.keys(names).join()})=>(`;
   const code = relocated?.source ?? withChecks(source, stops, checks);
-  const text = `${prefix}${code}\n${end}\n${relocated?.comments ?? `//# sourceURL=${url}`}`;
+  const text = `${prefix}${code}\n))\n${relocated?.comments ?? `//# sourceURL=${url}`}`;
   noteInsertions(url, prefix, source, stops, checks);
   try {
-    const made = (0, eval)(text) as TaskFunction; // indirect eval sees only globals
-    return isPlain ? made : made(...Object.values(names));
+    if (factories.size >= FACTORIES_MAX) factories.clear();
+    // Indirect eval sees only globals.
+    const factory = factories.getOrInsertComputed(text, () => (0, eval)(text) as TaskFunction);
+    return factory(...Object.values(names));
   } catch (cause) {
     const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     throw new FunctionLoadError(`Cannot load function "${name}": ${reason}`, { cause });

@@ -14,6 +14,13 @@ Deno.test("loadFunction evaluates in strict mode, with only globals in scope", (
   assertThrows(() => load("() => evaluate")(), ReferenceError);
 });
 
+Deno.test("loadFunction gives each load of one source a function of its own", () => {
+  const source = "function count() { return count.calls = (count.calls ?? 0) + 1 }";
+  const body = encodeMsgpack({ kind: "source", name: "count", source });
+  const [first, second] = [loadFunction(body), loadFunction(body)];
+  assertEquals([first(), first(), second()], [1, 2, 1]);
+});
+
 Deno.test("loadFunction refuses damaged and unknown bodies", async (t) => {
   const refused: readonly (readonly [unknown, string])[] = [
     [[1], "its body is not a map"],

@@ -5,10 +5,9 @@
 
 import { withoutOwnFrames } from "../../../../runtime/modules/stack_filter.ts";
 import type { StopPoint, StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
+import { PREFIX } from "../../../../protocol/messages/functions/task_frames.ts";
 import { type CheckSnippets, withoutChecks } from "../guards/cancellation_checks.ts";
 
-/** The wrapper that precedes the source on line 1. Clients expect columns to include it. */
-export const PREFIX = `"use strict";(`;
 /** Maximum number of functions whose insertions are remembered. Columns of others may be wrong. */
 const FUNCTIONS_MAX = 1000;
 /**

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { functionBody } from "../../../../client/functions/function_source.ts";
+import { PREFIX } from "../../../../protocol/messages/functions/task_frames.ts";
 import { loadFunction } from "./load_function.ts";
 import { cleanStack } from "./stack_positions.ts";
 import { announceChecks, CHECKS } from "../guards/cancellation_checks.ts";
@@ -36,7 +37,7 @@ Deno.test("cleanStack restores the original positions, whatever was inserted int
       const { body } = functionBody((0, eval)(`(${source}\n)`) as AnyFunction);
       const places = placeOf(loadFunction(body, CHECKS));
       assert(places.length > 0);
-      const plain = (0, eval)(`"use strict";(${source}\n)\n//# sourceURL=task:plain/0123456789abcdef`);
+      const plain = (0, eval)(`${PREFIX}${source}\n))()\n//# sourceURL=task:plain/0123456789abcdef`);
       assertEquals(places, placeOf(plain as AnyFunction));
       assertEquals(placeOf(loadFunction(body)), places, "without checks");
     });
