@@ -9,6 +9,7 @@ import { isBareArray, isPlainPrototype } from "../../msgpack/plain_data.ts";
 import { ownBytes } from "../../framing/payload_shards.ts";
 import { dtypeOf, numpyValue } from "./numpy.ts";
 import { dateValue } from "./dates.ts";
+import { KeyEquality } from "./key_equality.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import { SerializationError, shownPath } from "../../msgpack/serialized.ts";
 import { isBuiltinView, stepTo, viewName } from "../clone/encode.ts";
@@ -196,6 +197,7 @@ class ForPython {
   #items = 0;
   #repeatedItems = 0;
   #holes = 0;
+  #equality: KeyEquality | undefined = undefined;
   readonly #name: string;
   /** The indexes and names that lead to the current part. They are formatted as a path only for an error. */
   readonly #steps: (number | string)[] = [];
@@ -240,13 +242,10 @@ class ForPython {
       return list;
     }
     if (value instanceof Map) {
-      return new Map(
-        Array.from(value, ([key, entry], i) => [this.#hashable(key, i), this.#inside(entry, i)]),
-      );
+      const keys = this.#keys([...value.keys()]);
+      return new Map(Array.from(value.values(), (entry, i) => [keys[i], this.#inside(entry, i)]));
     }
-    if (value instanceof Set) {
-      return new PyObject(SET, [Array.from(value, (item, i) => this.#hashable(item, i))]);
-    }
+    if (value instanceof Set) return new PyObject(SET, [this.#keys([...value])]);
     if (value instanceof Date && !Number.isNaN(value.getTime())) {
       const year = value.getUTCFullYear();
       if (year < 1 || year > 9999) throw this.#refusal("is a Date outside of the years 1 to 9999");
@@ -259,6 +258,17 @@ class ForPython {
     const record: Record<string, unknown> = { ...value }; // spread, so that `__proto__` is an ordinary name
     for (const name of Object.keys(record)) record[name] = this.#inside(record[name], name);
     return record;
+  }
+
+  /** Converts the keys of a `Map` or the members of a `Set`, unless Python would lose one of them. */
+  #keys(keys: readonly unknown[]): unknown[] {
+    const converted = keys.map((key, i) => this.#hashable(key, i));
+    const duplicate = (this.#equality ??= new KeyEquality()).firstDuplicate(keys);
+    if (duplicate === -1) return converted;
+    this.#steps.push(duplicate);
+    throw this.#refusal(
+      "and an earlier Map key or Set member are equal in Python, which would keep only one",
+    );
   }
 
   /** Converts a dict key or set member. Python needs hashable values there, so arrays become tuples. */

@@ -245,3 +245,24 @@ Deno.test("plainFromPython reads arrays of numpy in protocol 4, which Dask's own
   ];
   for (const other of others) assertThrows(() => plainFromPython(other), SerializationError);
 });
+
+Deno.test("valueForPython refuses Map keys and Set members that Python would merge", () => {
+  const equal = [
+    [1, true],
+    [0, false],
+    [2 ** 60, 2n ** 60n],
+    [null, undefined],
+    [[1, ["a"]], [true, ["a"]]],
+    [new Date(5), new Date(5)],
+    [Uint8Array.of(1), Uint8Array.of(1)],
+  ];
+  for (const [a, b] of equal) {
+    for (const value of [new Set(["x", a, b]), new Map<unknown, number>([["x", 0], [a, 1], [b, 2]])]) {
+      const error = assertThrows(() => valueForPython(value, "v"), SerializationError, "equal in Python");
+      assertEquals(error.path, "v[2]");
+    }
+  }
+  const distinct = [1, "1", 1.5, false, null, "null", [1], [[1]], ["1"], [], new Date(1), Uint8Array.of(1)];
+  const dict = valueForPython(new Map(distinct.map((key, i) => [key, i])), "v") as Map<unknown, unknown>;
+  assertEquals(dict.size, distinct.length);
+});
