@@ -31,6 +31,9 @@ export function waiting(reason: string, cure: string): Cause {
   return { heading: "Waiting for a worker", effect: "can't run", reason, cure };
 }
 
+/** The cure for a missing worker. The scheduler can't know whether a cluster has already requested one. */
+export const START_WORKER = "Start one, unless one is starting or waits in a batch queue";
+
 const PAUSED = waiting(
   "its workers are paused because their memory is nearly full",
   "Release Futures that are no longer needed, raise --memory-limit, add workers, " +
@@ -106,6 +109,6 @@ export function causeOf(m: SchedulerMachine, ts: TaskState): Cause {
   const isConstrained = workers.length > 0 && (ts.restrictions !== null || ts.resources !== null);
   const cure = isConstrained
     ? `Start such a worker, or change the task's "workers" or "resources"`
-    : "Start one";
+    : START_WORKER;
   return waiting(reasonOf(m, ts), cure);
 }

@@ -13,7 +13,15 @@ import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { settle } from "../../transitions/transitions.ts";
-import { blockOf, type Cause, EXPIRED, interruptedAt, stalledTasks, waiting } from "./stall_causes.ts";
+import {
+  blockOf,
+  type Cause,
+  EXPIRED,
+  interruptedAt,
+  stalledTasks,
+  START_WORKER,
+  waiting,
+} from "./stall_causes.ts";
 import { EXAMINED_MAX, missingWorker } from "./unrunnable_tasks.ts";
 
 /** Seconds between two checks. */
@@ -136,7 +144,7 @@ function warningsOf(
   for (const [cs, count] of m.promised.graphs) {
     assert(!cs.hasLeft, "A removed client still has waiting graphs");
     const what = count === 1 ? "a graph has no tasks yet" : `${count} graphs have no tasks yet`;
-    note(cs, what, waiting(missingWorker("python"), "Start one"));
+    note(cs, what, waiting(missingWorker("python"), START_WORKER));
   }
   const searched = new Map<Cause, Set<TaskState>>();
   for (const [ts, cause] of stalls) {

@@ -25,7 +25,8 @@ Deno.test("A client is warned once, after three seconds, that no worker can run 
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z"]]));
   assertEquals(fixture.waiting, [{ reason: "there is no worker", tasks: 2, graphs: 0 }]);
   assertEquals(fixture.state.nextDeadline, fixture.now - 1 + 3);
-  const text = `Waiting for a worker: task "x" can't run, as there is no worker. Start one`;
+  const text =
+    `Waiting for a worker: task "x" can't run, as there is no worker. Start one, unless one is starting or waits in a batch queue`;
   assertEquals(fixture.pass(), [[ALICE, text]]);
   assertEquals([fixture.pass(), fixture.state.nextDeadline], [[], null]);
   fixture.client(BOB, updateGraph([["late"]]));
@@ -69,7 +70,7 @@ Deno.test("A client is also warned if no worker can turn its graph into tasks", 
   assertEquals(fixture.waiting, [{ reason: "there is no Python worker", tasks: 0, graphs: 2 }]);
   assertEquals(fixture.pass(), [[
     ALICE,
-    "Waiting for a worker: 2 graphs have no tasks yet, as there is no Python worker. Start one",
+    "Waiting for a worker: 2 graphs have no tasks yet, as there is no Python worker. Start one, unless one is starting or waits in a batch queue",
   ]]);
   wait(0);
   assertEquals([fixture.waiting, fixture.pass()], [[], []]);
@@ -107,7 +108,8 @@ Deno.test("A client is warned again if the reason changes, and a single graph is
   const fixture = new Fixture();
   const { state } = fixture;
   state.handle([{ op: "graphs-wait", client: BOB, count: 1 }], fixture.now++);
-  const graph = "Waiting for a worker: a graph has no tasks yet, as there is no Python worker. Start one";
+  const graph =
+    "Waiting for a worker: a graph has no tasks yet, as there is no Python worker. Start one, unless one is starting or waits in a batch queue";
   assertEquals(fixture.pass(), [[BOB, graph]]);
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.pass().length, 1);
