@@ -22,6 +22,11 @@ const ID_KINDS = {
 } as const;
 
 const ID = /^(?:(token|issuer)|(worker)-[0-9a-f]{12})-[0-9a-f]{12}$/;
+/**
+ * Each random part of an id is a multiple of this prime, so that any wrong digit and any two swapped digits
+ * are noticed. A scheduler has no list of tokens in which it could look an id up.
+ */
+const CHECK_PRIME = 251;
 const PREFIX = "urn:dask:";
 /** The URI of a token or worker whose tasks may act as clients. */
 const ALLOW_SUBMIT = `${PREFIX}allow-submit`;
@@ -55,7 +60,14 @@ export function newWorkerId(tokenId: string): string {
 }
 
 function randomPart(): string {
-  return crypto.getRandomValues(new Uint8Array(6)).toHex();
+  const random = parseInt(crypto.getRandomValues(new Uint8Array(6)).toHex(), 16);
+  return (random - random % CHECK_PRIME).toString(16).padStart(12, "0");
+}
+
+/** Whether `text` has the form of an id, but was never made as one. */
+export function isMistypedId(text: string): boolean {
+  if (joinIdKind(text) === undefined) return false;
+  return text.split("-").slice(1).some((part) => parseInt(part, 16) % CHECK_PRIME !== 0);
 }
 
 /** Returns the alternative names that give a certificate an id. */

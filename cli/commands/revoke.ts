@@ -5,7 +5,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { readUserFile } from "../../internal/user_files.ts";
 import { JOIN_OPERATIONS, type Revoke, type Revoked } from "../../protocol/messages/requests/joining.ts";
 import { mayRead } from "../../runtime/config/sources.ts";
-import { joinIdKind, tokenIdOf } from "../../security/join_ids.ts";
+import { isMistypedId, joinIdKind, tokenIdOf } from "../../security/join_ids.ts";
 import { looksLikeToken } from "../../security/material/token_text.ts";
 import { UsageError } from "../flags/flags.ts";
 import { printText } from "../program/run_as_process.ts";
@@ -40,13 +40,21 @@ export const REVOKE: Subcommand = {
     if ((operand === "") === (token === undefined)) {
       throw new UsageError("Give either the NAME of a worker, or --token");
     }
+    const given = token ?? operand;
+    if (isMistypedId(given)) {
+      throw new UsageError(`The id "${given}" is mistyped, so nothing was revoked: copy it again`);
+    }
     const request: Omit<Revoke, "op"> = token === undefined
       ? { kind: "worker", name: operand }
       : { kind: "token", name: await idOfToken(token) };
     await using comm = await reachOwnScheduler(target, "tokens");
     const revoked = await askOn(comm, JOIN_OPERATIONS.revoke, request, target.timeoutMs);
     printText(outcomeText(revoked));
-    if (revoked.unsaved !== null) throw new Error(unsavedText(revoked.id, revoked.unsaved));
+    const gaps = [
+      ...revoked.python_workers === 0 ? [] : [pythonText(revoked.python_workers)],
+      ...revoked.unsaved === null ? [] : [unsavedText(revoked.id, revoked.unsaved)],
+    ];
+    if (gaps.length > 0) throw new Error(gaps.join("\n"));
   },
 };
 
@@ -78,6 +86,11 @@ function outcomeText({ id, workers, saved_in: savedIn }: Revoked): string {
     ...savedIn === null ? [] : [`Saved in the scheduler's file ${savedIn}`],
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+function pythonText(count: number): string {
+  return `The revocation does not reach the cluster's Python workers (${count}). A revoked worker's key can ` +
+    "run code on them until its certificate expires. If it is in the wrong hands, stop them or replace the CA";
 }
 
 function unsavedText(id: string, why: string): string {

@@ -63,7 +63,7 @@ export class Revocations {
     if (saved.unsaved !== null) {
       logger.error(`The revocation of ${id} is not saved, because ${saved.unsaved}`);
     }
-    return { id, workers, ...saved };
+    return { id, workers, python_workers: this.#host.state.workers.ofRuntime("python").length, ...saved };
   }
 
   #idOf({ kind, name }: Revoke): string {

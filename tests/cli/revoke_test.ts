@@ -26,6 +26,12 @@ Deno.test("dask revoke saves in the scheduler's file, or else fails with the lin
   let address = await schedulerAddress(first);
   const [gone, other] = [await join(address, token), await join(address, token)];
   await using _worker = await FakeWorker.start(address, gone.security, { name: "laptop" });
+  const mistyped = (id: string) => id.slice(0, -1) + (id.endsWith("0") ? "1" : "0");
+  const typos = [revoke("--token", mistyped(tokenId), address), revoke(mistyped(gone.id), address)];
+  for (const { code, stdout, stderr } of await Promise.all(typos)) {
+    assertEquals([code, stdout], [2, ""]);
+    assertStringIncludes(stderr, "is mistyped");
+  }
   const revoked = await revoke("laptop", address);
   assertEquals(
     [revoked.code, revoked.stdout],

@@ -1,12 +1,14 @@
 /** A join token is useless at Python's peers. Run by `deno task test interop`. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { CommAuthError, Config, Scheduler } from "../../mod.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { newJoinId } from "../../security/join_ids.ts";
 import { Folder } from "../support/files/files.ts";
-import { dialAs, join, revoke, securityOfToken } from "../support/peers/token_holder.ts";
+import { dialAs, join, securityOfToken } from "../support/peers/token_holder.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
+import { roleCommand, runToEnd } from "../support/processes.ts";
 import { startDaskWorker } from "../support/python/python.ts";
 
 Deno.test("Python's worker refuses a token, accepts a joined worker, and is sent no revocations", async () => {
@@ -30,7 +32,14 @@ Deno.test("Python's worker refuses a token, accepts a joined worker, and is sent
   const token = await pki.token(scheduler.address, { allowSubmit: true });
 
   await assertRejects(() => dialAs(address, securityOfToken(token), "client"), CommAuthError);
-  await revoke(scheduler.address, security, "token", "token-0123456789ab");
+  const administrator = [
+    `--tls-ca-file=${folder.file("ca.pem", security.tlsCaFile ?? "")}`,
+    `--tls-cert=${folder.file("client.pem", `${security.tlsClientCert}${security.tlsClientKey}`)}`,
+  ];
+  const revoke = ["revoke", "--token", newJoinId("token"), scheduler.address, "--timeout=2m"];
+  const { code, stderr } = await runToEnd({ command: roleCommand("dask.ts", [...revoke, ...administrator]) });
+  assertEquals(code, 1);
+  assertStringIncludes(stderr, "does not reach the cluster's Python workers (1)");
   await using comm = await dialAs(address, (await join(scheduler.address, token)).security, "worker");
   assertEquals(new TextDecoder().decode(await call(comm, WORKER_OPERATIONS.ping, {})), "pong");
   assertEquals(Object.keys(scheduler.identity().workers), [address], python.stderr);

@@ -73,6 +73,8 @@ export interface Revoked {
   readonly id: string;
   /** Names of the registered workers that it has ended. */
   readonly workers: readonly string[];
+  /** Number of registered Python workers. They get no revocations, and so still accept the certificates. */
+  readonly python_workers: number;
   /** The journal or configuration file that has the revocation; null if none has. */
   readonly saved_in: string | null;
   /** Why the revocation would not survive a restart; null if it would. */
@@ -117,7 +119,8 @@ function isJoined(value: unknown): value is Joined {
 
 function isRevoked(value: unknown): value is Revoked {
   return isRecord(value) && isName(value["id"]) && isStrings(value["workers"]) &&
-    isStringOrNull(value["saved_in"]) && isStringOrNull(value["unsaved"]);
+    Number.isInteger(value["python_workers"]) && isStringOrNull(value["saved_in"]) &&
+    isStringOrNull(value["unsaved"]);
 }
 
 function certificateRequest<const Op extends "join_cluster" | "renew_certificate">(

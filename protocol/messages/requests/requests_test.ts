@@ -78,7 +78,7 @@ const CERTIFICATE_REQUEST = [
   },
   kind(same(JOINED), [null, { ...JOINED, trust: null }, { ...JOINED, certificates: { worker: "PEM" } }]),
 ] as const;
-const REVOKED = { id: "token-1", workers: ["a"], saved_in: "journal", unsaved: null };
+const REVOKED = { id: "token-1", workers: ["a"], python_workers: 0, saved_in: "journal", unsaved: null };
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
