@@ -81,7 +81,9 @@ async function ours(): Promise<string> {
 /** Returns the content of the page, and the differences that `NOTES` does not explain. */
 export function metricsPage(version: string, dask: Shapes, here: Shapes): [page: string, problems: string[]] {
   const problems: string[] = [];
-  const rows = Array.from(dask, ([name, { type, labels }]) => {
+  const same: string[] = [];
+  const differing: string[] = [];
+  for (const [name, { type, labels }] of dask) {
     const own = here.get(name);
     const note = NOTES[name];
     const isSame = own?.type === type && String(own.labels ?? labels) === String(labels ?? own.labels);
@@ -91,9 +93,11 @@ export function metricsPage(version: string, dask: Shapes, here: Shapes): [page:
       );
     }
     if (isSame && note !== undefined) problems.push(`${name} is the same here: drop its note`);
-    return `| \`${name}\` | ${isSame ? "same" : own === undefined ? "absent" : "different"} | ${
-      note ?? ""
-    } |`;
+    if (isSame) same.push(`- \`${name}\``);
+    else differing.push(name);
+  }
+  const rows = Array.from(Map.groupBy(differing, (name) => NOTES[name] ?? ""), ([note, names]) => {
+    return `| ${names.map((name) => `\`${name}\``).join(", ")} | ${note} |`;
   });
   const others = Array.from(here).filter(([name]) => !dask.has(name)).map(([name, { help, labels }]) => {
     return `| \`${name}\` | ${(labels ?? []).map((label) => `\`${label}\``).join(", ")} | ${help} |`;
@@ -104,8 +108,14 @@ The Prometheus metrics of schedulers and workers, here and in Python's \`distrib
 \`deno task docs metrics\` starts both and writes this page.
 See [Monitoring](monitoring.md#metrics) for how to use them.
 
-| Dask | here | |
-|---|---|---|
+## The same as in Dask
+
+${same.join("\n")}
+
+## Absent or different here
+
+| Dask's metrics | Reason |
+|---|---|
 ${rows.join("\n")}
 
 ## Only here

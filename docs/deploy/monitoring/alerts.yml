@@ -12,6 +12,7 @@ groups:
           description: "The role has ended or hangs, or its certificate or token is not accepted any more."
 
       # Metrics that are pushed by OTLP have no "up", so DaskDown can't fire for them.
+      # This alert covers only the scheduler.
       - alert: DaskSchedulerSilent
         expr: absent(dask_scheduler_workers) unless on () up{job=~"dask-.+"}
         for: 2m
