@@ -93,6 +93,7 @@ export class GraphQueue {
   readonly #mailboxes = new Map<ClientId, Mailbox>();
   readonly #requests = new Set<GraphRequest>();
   readonly #pending = new PendingGraphs();
+  readonly #closed = new AbortController();
   #arrival = Promise.withResolvers<void>();
 
   constructor(host: GraphQueueHost) {
@@ -122,10 +123,16 @@ export class GraphQueue {
     }
   }
 
-  /** Resumes the graphs that wait for a Python worker. */
-  workerJoined(): void {
+  /**
+   * Resumes the graphs that wait for a Python worker. If the next graph would go to this worker, an empty
+   * request makes it start its reader process now, which takes half a second.
+   */
+  workerJoined(worker: Address): void {
     this.#arrival.resolve();
     this.#arrival = Promise.withResolvers();
+    if (this.#host.chooseWorker(new Set()) !== worker) return;
+    // If this fails, the next graph starts the reader, or reports why it can't.
+    this.#host.materialise([], worker, this.#closed.signal).catch(() => {});
   }
 
   /** Marks a worker's requests as interrupted by retirement, so that they don't count as failed attempts. */
@@ -174,6 +181,7 @@ export class GraphQueue {
 
   /** Drops the undelivered messages of all clients. */
   close(): void {
+    this.#closed.abort();
     for (const client of [...this.#mailboxes.keys()]) this.forget(client);
   }
 

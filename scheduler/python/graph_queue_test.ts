@@ -136,7 +136,7 @@ Deno.test("A graph that crashes workers does not fail another client's graph if 
   });
   const startWorker = () => {
     asked.push(together = []);
-    queue.workerJoined();
+    queue.workerJoined(`tls://10.0.0.1:${asked.length}` as Address);
   };
   startWorker();
   queue.receive(ALICE, [graphOf("deadly")]);
@@ -205,7 +205,7 @@ Deno.test("Graphs continue with the next Python worker after crashing all existi
     onWait: (_client, graphs) => {
       if (graphs === 0) return;
       alive = [later];
-      setTimeout(() => queue.workerJoined());
+      setTimeout(() => queue.workerJoined(later as Address));
     },
     onMaking: () => {},
     noWorkersTimeout: Infinity,

@@ -14,8 +14,8 @@ const READERS_MAX = 4;
 /**
  * Returns the least busy Python worker that is not among `tried`. Running workers with a recent heartbeat are
  * preferred. Next come running workers whose heartbeat is late (a task may be holding Python's GIL), and last
- * paused or retiring workers. Only the first four candidates are compared, because each worker that is chosen
- * to turn a graph into tasks starts an extra process for that.
+ * paused or retiring workers. Only the four candidates that joined first are compared, and the earliest wins
+ * a tie, because each worker that is chosen starts an extra process to read graphs.
  */
 export function firstReader(
   workers: WorkerQueries,

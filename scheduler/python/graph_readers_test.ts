@@ -94,3 +94,10 @@ Deno.test("firstReader compares four workers, so that few start a process for gr
   for (let i = 1; i <= 4; i++) cluster.assign(`x${i}`, i);
   assertEquals([cluster.reader(0), cluster.reader(0, 1)], [worker(1), worker(5)]);
 });
+
+Deno.test("firstReader stays with the earliest worker when one with a lower address joins", () => {
+  const cluster = new PythonCluster(1);
+  const info = { address: worker(0), name: "w0", nthreads: 1, memory_limit: null };
+  cluster.state.addWorker({ ...info, status: "running", runtime: "python" }, cluster.now++);
+  assertEquals(cluster.reader(0), worker(1));
+});

@@ -339,7 +339,7 @@ export class Streams {
     peers.workers.set(address, peer);
     watch.addWorker(address, peer, verifiesContact && !isRelayed(address));
     this.#host.onWorkerStream(address, name);
-    if (runtime === "python") graphs.workerJoined();
+    if (runtime === "python") graphs.workerJoined(address);
     return reply;
   }
 

@@ -60,6 +60,11 @@ def report_and_wait(port, holds_gil):
     return "read"
 
 
+def is_reader(process):
+    with contextlib.suppress(psutil.Error):  # it has ended
+        return any("serve(materialise)" in argument for argument in process.cmdline())
+
+
 class Listener(contextlib.ExitStack):
     """Holds a graph in the middle of being read."""
 
@@ -285,6 +290,23 @@ class BusyWorker(Cluster):
 
 
 class Lifetime(unittest.TestCase):
+    def test_the_first_worker_starts_the_reader_of_the_first_graph_when_it_joins(self):
+        async def start():
+            return await Worker(ADDRESS, host="127.0.0.1", nthreads=1, dashboard=False)
+
+        def readers():
+            return [child.pid for child in psutil.Process().children() if is_reader(child)]
+
+        with Client(ADDRESS) as client, contextlib.ExitStack() as stack:
+            for _ in range(4):
+                stack.callback(client.sync, client.sync(start).close)
+            deadline = time.monotonic() + SECONDS
+            while not (early := readers()):
+                self.assertLess(time.monotonic(), deadline, "no reader started")
+                time.sleep(0.01)
+            first = client.compute(dask.delayed(int)(OnRead(os.getpid))).result(SECONDS)
+            self.assertEqual([early, readers()], [[first], [first]])
+
     def test_a_busy_reader_ends_when_its_worker_closes_and_the_next_worker_reads_the_graph(self):
         async def start():
             return await Worker(ADDRESS, host="127.0.0.1", nthreads=1, dashboard=False)

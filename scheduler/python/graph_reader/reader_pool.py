@@ -86,11 +86,11 @@ class Reader:
 
     def __init__(self, worker):
         self.worker, self.specs, self.uploads = worker, {}, uploaded_files(worker)
-        self.is_used, self.is_reading, self.error = False, False, None
+        self.is_used, self.error = False, None
         # Not multiprocessing: the worker of a nanny is a daemon, and a fork would inherit the state of classes.
         command = [sys.executable, "-c", START, *map(str, sys.path)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.stopped = threading.Event()
+        self.reading, self.stopped = threading.Event(), threading.Event()
         threading.Thread(target=self.watch_memory, name=f"{EXECUTOR}-memory", daemon=True).start()
 
     def is_outdated(self, specs):
@@ -101,8 +101,8 @@ class Reader:
     def watch_memory(self):
         with suppress(psutil.Error):  # the reader has ended
             reader, own = psutil.Process(self.process.pid), psutil.Process()
-            while not self.stopped.wait(WATCH_SECONDS):
-                if not self.is_reading:
+            while self.reading.wait() and not self.stopped.wait(WATCH_SECONDS):
+                if not self.reading.is_set():
                     continue
                 # On Windows, the Python of a virtual environment only launches the real one.
                 parts = [reader, *reader.children()] if os.name == "nt" else [reader]
@@ -120,7 +120,8 @@ class Reader:
 
     def read(self, specs, graphs, given):
         """Returns answers and their large frames. Raises MemoryError or ChildProcessError; then call stop."""
-        self.specs, self.is_reading = specs, True
+        self.specs = specs
+        self.reading.set()
         try:
             if not self.is_used:
                 self.send(SOURCES)
@@ -134,7 +135,7 @@ class Reader:
         except (OSError, EOFError, pickle.UnpicklingError):
             raise self.why_ended() from None
         finally:
-            self.is_reading = False
+            self.reading.clear()
 
     def check_fits(self, size):
         limit = self.worker.memory_manager.memory_limit
@@ -155,6 +156,7 @@ class Reader:
 
     def stop(self):
         self.stopped.set()
+        self.reading.set()  # wakes watch_memory, which then ends
         self.process.kill()
         self.process.wait()
         for pipe in (self.process.stdin, self.process.stdout):

@@ -185,11 +185,9 @@ export class WorkerQueries {
     return workersToRetire(this.#m, options).map(({ address }) => address);
   }
 
-  /**
-   * Returns the records of the workers of a runtime, ordered by address. Creates no pool for that runtime.
-   */
+  /** Returns the records of the workers of a runtime, in the order in which they joined. */
   ofRuntime(runtime: Runtime): readonly Readonly<WorkerState>[] {
-    return this.#m.pools.find((pool) => pool.runtime === runtime)?.workers ?? [];
+    return [...this.#m.workers.values()].filter(({ pool }) => pool.runtime === runtime);
   }
 
   /** Returns the records of the workers that have one of these addresses, names or hosts. */
