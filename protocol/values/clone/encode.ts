@@ -655,7 +655,7 @@ export function isBuiltinView(view: ArrayBufferView): boolean {
 }
 
 /** Whether a view is a Node `Buffer`. */
-function isNodeBuffer(view: ArrayBufferView): boolean {
+export function isNodeBuffer(view: ArrayBufferView): boolean {
   const { Buffer } = globalThis as { readonly Buffer?: { isBuffer(value: unknown): boolean } };
   return Buffer?.isBuffer(view) === true;
 }

@@ -12,7 +12,7 @@ import { dateValue } from "./dates.ts";
 import { KeyEquality } from "./key_equality.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import { SerializationError, shownPath } from "../../msgpack/serialized.ts";
-import { isBuiltinView, stepTo, viewName } from "../clone/encode.ts";
+import { isBuiltinView, isNodeBuffer, stepTo, viewName } from "../clone/encode.ts";
 import { adviceFor } from "../clone/error_hints.ts";
 import { isWide, wideRecords } from "../../msgpack/wide_records.ts";
 
@@ -313,7 +313,7 @@ class ForPython {
 
   #view(view: ArrayBufferView): unknown {
     if (nameOn(view) !== undefined) throw this.#refusal("has properties besides its elements");
-    const name = isBuiltinView(view) ? viewName(view) : "";
+    const name = isBuiltinView(view) || isNodeBuffer(view) ? viewName(view) : "";
     const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
     if (name === "Uint8Array") return bytes;
     const dtype = dtypeOf(name);

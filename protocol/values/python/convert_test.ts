@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import { encodePickle } from "../../pickle/encode.ts";
 import { plainFromPython, pythonNameOf, valueForPython } from "./convert.ts";
@@ -265,4 +266,8 @@ Deno.test("valueForPython refuses Map keys and Set members that Python would mer
   const distinct = [1, "1", 1.5, false, null, "null", [1], [[1]], ["1"], [], new Date(1), Uint8Array.of(1)];
   const dict = valueForPython(new Map(distinct.map((key, i) => [key, i])), "v") as Map<unknown, unknown>;
   assertEquals(dict.size, distinct.length);
+});
+
+Deno.test("valueForPython passes a Buffer as its own bytes", () => {
+  assertEquals(encodePickle(valueForPython(Buffer.from("ab"), "v")), encodePickle(Uint8Array.of(97, 98)));
 });
