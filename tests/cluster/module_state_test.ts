@@ -37,6 +37,26 @@ const CASES: Readonly<Record<string, Case>> = {
     "m.use(2)",
     '"task"',
   ],
+  parameter: [
+    "export const o = { a: 1 }; export const task = () => o.a;",
+    "function configure(target) { target.a = 2; } configure(m.o)",
+    '"o.a"',
+  ],
+  nestedParameters: [
+    `const o = { t: new Map() }; const put = (map, k) => map.set(k, 1); const fill = ({ t }, k) => put(t, k);
+    export function add(k) { fill(o, k); } export const task = () => o.t.size;`,
+    "m.add('a')",
+    '"o.t"',
+  ],
+  copiedParameter: [
+    "export const o = { a: 1 }; export const task = () => o.a;",
+    "function changed(x, n) { x = { ...x }; x.a = 2; return n > 0 ? changed(x, n - 1) : x; } changed(m.o, 1)",
+  ],
+  memoByParameter: [
+    `const memo = new Map(); function square(known, n) { if (!known.has(n)) known.set(n, n * n); return known.get(n); }
+    export const task = (n = 6) => square(memo, n);`,
+    "m.task(2)",
+  ],
   commandLine: ["const n = Number(Deno.args[1]); export const task = () => n;", "", "command line"],
   otherProperty: ["export const o = { a: 1, b: 1 }; export const task = () => o.a;", "m.o.b = 2"],
   unusedSetter: ["let vat = 3; export const set = (x) => { vat = x; }; export const task = () => vat;"],

@@ -2,8 +2,9 @@
  * Finds state that an imported function reads, and that it would not have on a worker, where its module is
  * loaded anew. Only the source decides, so it needs no permission but to read the program's files.
  *
- * The analysis follows names, through imports, aliases, calls and the methods of an object. It does not
- * follow a value through a parameter or a result. If in doubt, it lets the function run.
+ * The analysis follows names, through imports, aliases, calls, the methods of an object and the parameters of
+ * top-level functions. It does not follow a value through other parameters, or through a result. If in doubt,
+ * it lets the function run.
  */
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";

@@ -7,6 +7,7 @@ import { type ModuleVariables, resolveModuleVariables } from "../../../analysis/
 import { isCode, isVariable, ModuleOutline, type Place, type Variable } from "./module_outline.ts";
 import {
   childrenOf,
+  type FunctionNode,
   hasInterpolatedKey,
   isCall,
   isClassNode,
@@ -27,7 +28,10 @@ interface Context {
   readonly isSent?: boolean;
 }
 
-/** One use of a place. The root `"this"` stands for the object of the method. */
+/**
+ * One use of a place. The root `"this"` stands for the object of the method, and `"argument 0"` for the first
+ * argument of the top-level function.
+ */
 export interface Use extends Place, Context {
   readonly kind: "read" | "call" | "write";
   /** Its offsets in the file. */
@@ -132,6 +136,7 @@ class UseFinder {
   constructor(file: ModuleOutline) {
     this.#file = file;
     this.#variables = resolveModuleVariables(file.program);
+    for (const { value } of file.variables.values()) if (isFunctionNode(value)) this.#aliasParameters(value);
     const declarators = nodesIn(file.program)
       .flatMap((node) =>
         node.type === "VariableDeclaration" && node.kind === "const" ? node.declarations : []
@@ -153,6 +158,17 @@ class UseFinder {
       if (isStatement || SURE_EFFECT.test(keyOf(call.callee))) {
         this.#effects.set(call, isMethod && topLevel.has(node) ? "top-level method" : "other");
       }
+    }
+  }
+
+  /** Lets the parameters of a function stand for its arguments, except those that it assigns to. */
+  #aliasParameters(fn: FunctionNode): void {
+    fn.params.forEach((parameter, i) => {
+      const pattern = parameter.type === "AssignmentPattern" ? parameter.left : parameter;
+      this.#alias(pattern, { root: `argument ${i}`, path: [] });
+    });
+    for (const { target } of nodesIn(fn.body).flatMap(writesOf)) {
+      if (target.type === "Identifier") this.aliases.delete(this.#variables.locals.get(target) ?? "");
     }
   }
 
@@ -195,8 +211,10 @@ class UseFinder {
 
   usesIn(node: AnyNode): readonly Use[] {
     if (!this.#known.has(node)) {
+      const outer = this.#uses; // a call needs the uses of its function
       this.#known.set(node, this.#uses = []);
       this.#visit(node, { when: "now" });
+      this.#uses = outer;
     }
     return this.#known.get(node) as readonly Use[];
   }
@@ -309,6 +327,9 @@ class UseFinder {
         end: callee.end,
       });
     }
+    if (isVariable(called?.root) && called.path.length === 0) {
+      this.#writeArguments(called.root, call, context);
+    }
     // Unlike the `map` of an array, that of a client has a second argument.
     const sends = SENDS.test(name) || (method === "map" && args.length > 1);
     for (const arg of args) {
@@ -317,6 +338,21 @@ class UseFinder {
       if (isCode(arg)) this.#callback(arg, inner);
       else this.#visit(arg, inner);
     }
+  }
+
+  /** Adds the writes that a function of the program makes to the objects that a call passes to it. */
+  #writeArguments(callee: Variable, call: CallExpression | NewExpression, context: Context): void {
+    if (!isFunctionNode(callee.value)) return;
+    call.arguments.forEach((arg, i) => {
+      const given = this.placeOf(arg, true);
+      if (given === undefined) return;
+      const writes = usesOf(callee).filter(({ root, kind }) => root === `argument ${i}` && kind === "write");
+      for (const { path, isSetting = false } of writes) {
+        const place = path.reduce<Place | undefined>((at, name) => at && inside(at, name), given);
+        if (place === undefined) continue;
+        this.#uses.push({ ...place, ...context, kind: "write", isSetting, start: arg.start, end: arg.end });
+      }
+    });
   }
 
   #callback(fn: AnyNode, context: Context): void {
@@ -334,7 +370,9 @@ class UseFinder {
    */
   #containerOf(object: AnyNode): Place | undefined {
     const place = this.placeOf(object, true);
-    if (!isVariable(place?.root)) return String(place?.root).match(/^(?:this$|file:)/) ? place : undefined;
+    if (!isVariable(place?.root)) {
+      return String(place?.root).match(/^(?:this$|argument |file:)/) ? place : undefined;
+    }
     const maker = makerOf(place.root)?.root;
     const isForeign = typeof maker === "string" && (maker === "Deno" || !/^[A-Z]\w*$/.test(maker));
     return isForeign ? undefined : place;
