@@ -24,6 +24,7 @@ import {
   type AnyFunction,
   checkProperties,
   draftBody,
+  findChange,
   finishedBody,
   isClass,
   isGenerator,
@@ -146,8 +147,9 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
   const hasStatics = capture.isAutomatic && isClass(fn) && hasProperties(fn) && scopesNeed() === undefined &&
     classWithPrototype(fn.prototype) === undefined;
   const isPlain = !isClass(fn) && !hasProperties(fn);
+  const mayDiffer = hasStatics || (isClass(fn) && findChange(fn, "itself") !== undefined);
   const code = (isPlain ? knownBody(fn) : undefined) ?? (capture.isAutomatic ? globalBody(fn) : undefined) ??
-    (hasStatics ? undefined : valueBodies.get(fn));
+    (mayDiffer ? undefined : valueBodies.get(fn));
   if (code !== undefined) return { code };
   const plan = isPlain
     ? planOf(fn, { entry: capture.entry, isValue: true }, capture)

@@ -9,6 +9,7 @@ import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
+import { findChangedField, findReplacedMethod } from "./changed_classes.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { inlineLabel, NAMELESS } from "./function_labels.ts";
 import { refuse } from "./function_refusals.ts";
@@ -96,6 +97,14 @@ export function finishedBody(
   options: SourceOptions,
 ): NamedFunctionBody {
   const { entry, later = queueMicrotask, asClass } = options;
+  const change = asClass && findChange(fn, asClass);
+  if (change !== undefined) {
+    throw refuse(
+      draft.name,
+      `the program has changed its ${change}, but only the source of the class is sent`,
+      "pass the value as an argument, or export the class from a module that makes the change, and import it",
+    );
+  }
   if (asClass === "itself" || asClass === "maker") checkStatics(fn);
   else if (draft.usesProperty !== undefined) checkProperties(fn, draft.usesProperty);
   if (draft.strictDifference !== undefined && isSloppy(fn)) {
@@ -231,6 +240,16 @@ function isSloppy(fn: AnyFunction): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * Names a member of a class that a worker would get in another state, if the class were sent in this form.
+ */
+export function findChange(fn: AnyFunction, asClass: keyof typeof CLASS_WRAPPERS): string | undefined {
+  const method = findReplacedMethod(fn, textOf(fn));
+  if (method !== undefined) return `method "${method}"`;
+  const field = asClass === "bare" ? undefined : findChangedField(fn, textOf(fn));
+  return field && `static field "${field}"`;
 }
 
 /** For each class with static properties: the test whether its source depends on one that was assigned. */

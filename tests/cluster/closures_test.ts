@@ -149,6 +149,40 @@ Deno.test("closure refuses a class with properties that its source lacks", () =>
   assertThrows(() => closure({ Mixed }, () => new Mixed()), FunctionSourceError, "it has properties");
 });
 
+Deno.test("A class is refused if its source lacks a change that the program has made to it", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const define = () =>
+    class Tax {
+      static rate = -1;
+      static limits = { known: new Map<string, number>(), steps: [1, 2] };
+      static started = Date.now();
+      get() {
+        return ++Tax.rate;
+      }
+    };
+  using unchanged = await client.actor(define());
+  assertEquals([await unchanged.get(), await unchanged.get()], [0, 1]);
+
+  const changes: Record<string, (Tax: ReturnType<typeof define>) => unknown> = {
+    'static field "rate"': (Tax) => Tax.rate = 5,
+    'static field "limits"': (Tax) => Tax.limits.known.set("a", 1),
+    'method "get"': (Tax) => Tax.prototype.get = () => 5,
+  };
+  for (const [what, change] of Object.entries(changes)) {
+    const Tax = define();
+    const withClosure = () => closure({ Tax }, () => new Tax().get());
+    withClosure();
+    change(Tax);
+    assertThrows(withClosure, FunctionSourceError, what);
+    await assertRejects(async () => await client.actor(Tax), FunctionSourceError, what);
+  }
+
+  const Captured = define();
+  Captured.prototype.get = () => 5;
+  assertThrows(() => client.submit(() => new Captured().get()), FunctionSourceError, 'method "get"');
+});
+
 Deno.test(
   "The refusal of a function among the values of a closure names the user's file",
   WITHOUT_SYS,
