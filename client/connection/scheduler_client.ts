@@ -160,6 +160,11 @@ export class SchedulerClient {
    */
   sendAhead(message: SendMessage["message"]): void {
     this.send(message);
+    this.holdRequests();
+  }
+
+  /** Holds back later requests until all messages so far are acknowledged, or the scheduler is gone. */
+  holdRequests(): void {
     const barrier = this.#barrier = this.#requestAck();
     void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
   }

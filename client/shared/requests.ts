@@ -36,6 +36,7 @@ export interface SharedHost {
     ): Promise<Reply>;
     send(message: CoordinationMessage): void;
     sendAhead(message: CoordinationMessage): void;
+    holdRequests(): void;
     sendDurably(message: CoordinationMessage): Promise<void>;
     acknowledged(options: DeadlineOptions | undefined): Promise<void>;
     listen(topic: string, listener: TopicListener): () => void;

@@ -44,8 +44,11 @@ const LAST_ROUND_MS = 2000;
 
 /** Returns the request fields that carry a value: a key for a Future, otherwise the data. */
 function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
-  if (isFuture(value)) return { key: sharedKey(host, value), data: null };
-  return { key: null, data: takePlain(value, "value") };
+  if (!isFuture(value)) return { key: null, data: takePlain(value, "value") };
+  const key = sharedKey(host, value);
+  // Until it has read the submission, the scheduler may have an earlier task under this key.
+  if (!value.done()) host.scheduler.holdRequests();
+  return { key, data: null };
 }
 
 /**

@@ -42,6 +42,23 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     assertEquals(await again.size(), 2);
   },
 
+  async "a variable and a queue get the new task of a key that was just released"(client) {
+    const variable = client.variable<Future<string>>("v");
+    await using queue = await client.queue<Future<string>>("q");
+    const passes = {
+      variable: (future: Future<string>) => variable.set(future).then(() => variable.get()),
+      queue: (future: Future<string>) => queue.put(future).then(() => queue.get()),
+    };
+    for (const [key, pass] of Object.entries(passes)) {
+      const submit = (text: string) => client.with({ key }).submit((text: string) => text, text);
+      const old = submit("old");
+      await old.result();
+      fillStream(client);
+      old.release();
+      assertEquals(await (await pass(submit("new"))).result(), "new");
+    }
+  },
+
   async "retrying a task clears the error of its dependents"(client) {
     const failsOnce = () => {
       if (Reflect.has(globalThis, "hasFailed")) return 1;
