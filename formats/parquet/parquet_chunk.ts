@@ -145,6 +145,15 @@ export class ChunkReader {
     };
   }
 
+  /** Checks the checksums of all pages. Returns false at a page that has none. */
+  async verify(): Promise<boolean> {
+    while (this.#offset < this.chunk.end - 1) {
+      if ((await this.#nextHeader()).crc === undefined) return false;
+      await this.#nextPage();
+    }
+    return true;
+  }
+
   /** Passes each page of some rows to `use`, and lets go of it before the next one is fetched. */
   async #advance(start: number, end: number, use: (page: DataPage) => void): Promise<void> {
     const { depth, rows } = this.chunk;

@@ -27,6 +27,10 @@ import { concatenate } from "../../internal/bytes.ts";
 const WINDOW_BYTES = 8 * 1024 * 1024;
 /** The smallest request for the pages of a chunk, in bytes. */
 const REQUEST_BYTES_MIN = 16 * 1024;
+/**
+ * Bytes that are read ahead while checksums are verified. Most files have none, and cost only one such read.
+ */
+const VERIFY_BYTES = 256 * 1024;
 
 /** A run of a file's row groups, and the index of its first row. */
 export interface GroupRun extends FooterPart {
@@ -144,6 +148,21 @@ export class ParquetFile {
       }
     }
     yield { ...open, end: range.end };
+  }
+
+  /**
+   * Checks the page checksums of some columns, in the row groups that begin within a range. Writers give them
+   * to all pages of a file or to none, so this ends at the first page without one.
+   *
+   * @param copy Where to read the pages instead.
+   */
+  async verify(columns: readonly string[], range: RowRange, copy: ParquetBytes = this.#bytes): Promise<void> {
+    for (const { first, chunks } of this.#groupsIn(columns, range)) {
+      for (const chunk of first < range.start ? [] : chunks) {
+        const reader = new ChunkReader(copy, chunk, VERIFY_BYTES);
+        if (!await this.#bytes.guard(chunk.column, () => reader.verify())) return;
+      }
+    }
   }
 
   #node(column: string): SchemaTree {

@@ -1,6 +1,7 @@
 /** The files of a Table: it reads the rows that a Bag reads, and writes what it can read back. */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
 import * as bag from "../../bag.ts";
 import { readCsv, type ReadCsvOptions, readNdjson, readParquet, type SkippedRows } from "../../table.ts";
@@ -207,6 +208,15 @@ const TYPED =
   '{"a": 9007199254740993}'::json as json, {j: json} as nested, '00000000-0000-0000-0000-000000000001'::uuid as uuid,
   i % 2 = 0 as even, null::varchar as nothing from range(5) t(i)`;
 
+/**
+ * A file of pyarrow with `write_page_checksum`: a column `n` of 1000, 2000 and 3000, each in its own page.
+ */
+const WITH_CHECKSUMS =
+  "UEFSMRUGFQwVDBXThcDxBUwVAhUAFQIVABUEFQASHAAAAAIB6AMAABUGFQwVDBX35/PYA0wVAhUAFQIVABUEFQASHAAAAAIB" +
+  "0AcAABUGFQwVDBWYgs3fAkwVAhUAFQIVABUEFQASHAAAAAIBuAsAABUEGSw1ABgGc2NoZW1hFQIAFQIlAhgBbgAWBhkcGRwm" +
+  "ABwVAhklBgAZGAFuFQAWBhbYARbYASYISRwVABUAFQYAPCkGGSYABgAAABbYARYGJggW2AEAKCBwYXJxdWV0LWNwcC1hcnJv" +
+  "dyB2ZXJzaW9uIDI3LjAuMBkcHAAAAH4AAABQQVIx";
+
 Deno.test("A Table reads and writes Parquet", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
@@ -226,6 +236,23 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
     );
     await write("it's a bc\\.parquet", "select 1 as other");
     assertEquals(await readParquet(client, path).toArray(), await bag.readParquet(client, path).toArray());
+  });
+
+  await t.step("but not a page that differs from its checksum", async () => {
+    const bytes = Buffer.from(WITH_CHECKSUMS, "base64");
+    const rows = [{ n: 1000 }, { n: 2000 }, { n: 3000 }];
+    // The second name is read from a temporary copy, as the files of a store are.
+    const names = ["checked.parquet", "checked [1].parquet"];
+    for (const name of names) {
+      assertEquals(await readParquet(client, folder.file(name, bytes)).toArray(), rows);
+    }
+    bytes.writeInt32LE(3001, bytes.indexOf(new Uint8Array(Int32Array.of(3000).buffer)));
+    for (const name of names) {
+      const path = folder.file(name, bytes);
+      const outcome = String(await outcomeOf(readParquet(client, path)));
+      assertMatch(outcome, /^BAD_FILE: .*"n".*does not match its checksum/);
+      assertStringIncludes(outcome, path);
+    }
   });
 
   await t.step("with one type for a column in all files", async () => {

@@ -9,6 +9,7 @@ import { mapConcurrently } from "../../../formats/common/concurrency.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { BadFileError } from "../../../formats/common/reader.ts";
+import { ParquetBytes } from "../../../formats/parquet/parquet_bytes.ts";
 import { ParquetFile } from "../../../formats/parquet/parquet_file.ts";
 import type { Detail, ParquetLayout } from "../../../formats/parquet/parquet_reader.ts";
 import { sourceFiles } from "../../../formats/source_files.ts";
@@ -29,6 +30,8 @@ const GAP_BYTES = 128 * 1024;
 interface Extent extends Pick<Split, "start" | "end"> {
   readonly columns: readonly string[];
 }
+
+const NOTHING: Extent = { start: 0, end: 0, columns: [] };
 
 /** Returns the columns of all files, in types that hold the values of each. */
 export async function parquetSchema(
@@ -101,7 +104,7 @@ export async function parquetQuery(session: Session, split: Split, schema: Schem
       name,
     );
   });
-  const path = await localPath(session, new Storage(split.options), file, { start, end, columns });
+  const path = await verifiedPath(session, split, columns);
   return `${select(items)} from ${
     reader(path)
   } as file where file.${ROW_NUMBER} >= ${start} and file.${ROW_NUMBER} < ${end}`;
@@ -115,7 +118,9 @@ export async function checkUnchanged({ file, options, format }: Split): Promise<
 }
 
 async function describeFile(session: Session, storage: Storage, file: FileInfo): Promise<Schema> {
-  const path = await localPath(session, storage, file, { start: 0, end: 0, columns: [] });
+  const path = isOpenable(file)
+    ? file.url
+    : await copyOf(session, storage, file, await ParquetFile.open(storage, file), NOTHING);
   try {
     return await session.describe(`from ${reader(path)}`);
   } catch (cause) {
@@ -129,15 +134,32 @@ function reader(path: string): string {
   return `read_parquet(${literal(path)}, hive_partitioning = false)`;
 }
 
-async function localPath(
+/** Whether DuckDB can open a file itself. It would take some characters for a glob. */
+function isOpenable({ url }: FileInfo): boolean {
+  return schemeOf(url) === undefined && !/[*?[\\]/.test(url.replaceAll(sep, "/"));
+}
+
+/** Returns the path at which DuckDB reads a split. It ignores page checksums, so they are checked here. */
+async function verifiedPath(session: Session, split: Split, columns: readonly string[]): Promise<string> {
+  const [{ file, start, end }, storage] = [split, new Storage(split.options)];
+  if (isOpenable(file)) {
+    await (await ParquetFile.open(storage, file, detailOf(split).run)).verify(columns, split);
+    return file.url;
+  }
+  const source = await ParquetFile.open(storage, file);
+  const path = await copyOf(session, storage, file, source, { start, end, columns });
+  await source.verify(columns, split, new ParquetBytes(storage, await storage.stat(path) as FileInfo));
+  return path;
+}
+
+async function copyOf(
   session: Session,
   storage: Storage,
   file: FileInfo,
+  source: ParquetFile,
   extent: Extent,
 ): Promise<string> {
-  // DuckDB would take these characters for a glob.
-  if (schemeOf(file.url) === undefined && !/[*?[\\]/.test(file.url.replaceAll(sep, "/"))) return file.url;
-  const ranges = neededRanges(await ParquetFile.open(storage, file), file.size, extent);
+  const ranges = neededRanges(source, file.size, extent);
   const path = session.newPath();
   await using copy = await open(path, "wx");
   await mapConcurrently(ranges, async ([start, end]) => {
