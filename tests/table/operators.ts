@@ -111,6 +111,9 @@ Deno.test("Table", async (t) => {
     };
     const columns = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, sql`${value}`]));
     assertEquals(await sales.limit(1).select(columns).toArray(), [values]);
+    // Negating an offset of 0 gives -0, which must stay an integer, as the literal does.
+    const zeros = { day: sql`date '1970-01-01' + ${-0}`, exact: sql`${2n ** 53n + 1n} + ${-0}` };
+    assertEquals(await sales.limit(1).select(zeros).toArray(), [{ day: new Date(0), exact: 2n ** 53n + 1n }]);
     const renamed = sales.select({ [name]: "k -- a comment" }).filter(sql`${column(name)} in ${[1, 2]}`);
     const totals = renamed.aggregate([name], { ["__proto__"]: sql`sum(${2} * ${column(name)}) + ${1}` }).sort(
       { [name]: "asc" },

@@ -54,7 +54,10 @@ function presentWrapper(duckdb: DuckDb, type: Declared): (encoded: never) => unk
   }
 }
 
-/** Converts a value of the `sql` template. An integer gets the type that it would have as a literal. */
+/**
+ * Converts a value of the `sql` template. An integer gets the type that it would have as a literal. That
+ * includes `-0`: as a `DOUBLE`, it would round a `BIGINT` that it is added to.
+ */
 export function parameterOf(duckdb: DuckDb, value: unknown): { value: unknown; type: Type } {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   const type = typeOfItems(duckdb, items.filter((item) => item !== null));
