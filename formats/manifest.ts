@@ -1,6 +1,6 @@
 /**
- * The hidden file that says what a writer has put into a folder, or into one file. `docs/files.md` has its
- * format. Every later release must read it.
+ * The hidden file that says what a writer has put into a folder, or into one file. It is the JSON of a
+ * {@linkcode Manifest}, with the version `format` (1). Every later release must read it.
  */
 
 import type { FileInfo, Storage } from "../storage/storage.ts";

@@ -1,6 +1,18 @@
 /**
- * The file format of a cache entry, which `docs/cache.md` specifies. This is stored data: the files in
- * `tests/cache/testdata/` must stay readable for as long as their versions are the current ones.
+ * The file format of a cache entry. This is stored data: the files in `tests/cache/testdata/` must stay
+ * readable for as long as their versions are the current ones.
+ *
+ * An entry is written under a temporary name, and then renamed to `NAME-HASH.FORMAT.ENCODING.dask`. `NAME` is
+ * the function's. `HASH` is 128 bits of a SHA-256 of the function, the arguments and the hashes of the
+ * inputs.
+ *
+ * | Bytes | Content |
+ * |---|---|
+ * | 8 | `DASKCACH` |
+ * | 4 | Length of the metadata, little-endian |
+ * | that length | MessagePack map: `file` (its name), `header` (the value's) and `lengths` (of its frames) |
+ * | sum of `lengths` | The value's frames |
+ * | 32 | SHA-256 of all bytes before |
  */
 
 import { Buffer } from "node:buffer";

@@ -2,6 +2,10 @@
  * Gives each program that imports a module what the module has changed while it was evaluated: environment
  * variables and replaced globals. A thread evaluates a module only once, and can't be made to repeat that for
  * packages. So the changes are recorded for the module, and repeated for each program whose imports reach it.
+ *
+ * A variable that the module found unset keeps the value that a program has given it. A global that it
+ * changes with `defineProperty` or `delete` instead of an assignment goes only to the programs that use
+ * functions of the same module as the first.
  */
 
 import { pathToFileURL } from "node:url";
