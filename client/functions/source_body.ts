@@ -6,6 +6,7 @@ import { shortName } from "../../internal/short_names.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { findStaticProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
@@ -248,7 +249,9 @@ function isSloppy(fn: AnyFunction): boolean {
 export function findChange(fn: AnyFunction, asClass: keyof typeof CLASS_WRAPPERS): string | undefined {
   const method = findReplacedMethod(fn, textOf(fn));
   if (method !== undefined) return `method "${method}"`;
-  const field = asClass === "bare" ? undefined : findChangedField(fn, textOf(fn));
+  // A registered class is sent with every task, so a mere counter of its instances would fail them all.
+  const isRegistered = asClass === "itself" && classWithPrototype(fn.prototype) !== undefined;
+  const field = asClass === "bare" || isRegistered ? undefined : findChangedField(fn, textOf(fn));
   return field && `static field "${field}"`;
 }
 

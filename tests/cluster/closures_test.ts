@@ -9,6 +9,7 @@ import {
 } from "@std/assert";
 import { tokenizer } from "acorn";
 import { extname } from "node:path";
+import { fileURLToPath } from "node:url";
 import {
   closure,
   delayed,
@@ -18,6 +19,8 @@ import {
   SerializationError,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { Folder } from "../support/files/files.ts";
+import { runToEnd } from "../support/processes.ts";
 import fileName, { double, price, Till, times, triple } from "../support/fixtures/pricing.ts";
 import { WITHOUT_SYS } from "../support/without_sys.ts";
 
@@ -181,6 +184,23 @@ Deno.test("A class is refused if its source lacks a change that the program has 
   const Captured = define();
   Captured.prototype.get = () => 5;
   assertThrows(() => client.submit(() => new Captured().get()), FunctionSourceError, 'method "get"');
+});
+
+Deno.test("A registered class may count its instances in a static field", async () => {
+  using folder = new Folder();
+  const main = folder.file(
+    "main.ts",
+    `import { Client, registerClass } from "${import.meta.resolve("../../mod.ts")}";
+    class Ticket { static count = 0; id = ++Ticket.count; }
+    registerClass(Ticket);
+    await using client = await Client.connect();
+    console.log(await client.submit((ticket) => ticket.id, new Ticket()).result());`,
+  );
+  const config = fileURLToPath(new URL("../../deno.json", import.meta.url));
+  const { stdout, stderr } = await runToEnd({
+    command: [Deno.execPath(), "run", "--no-lock", "--config", config, "--allow-net", "--allow-read", main],
+  });
+  assertEquals(stdout, "1\n", stderr);
 });
 
 Deno.test(
