@@ -16,8 +16,8 @@ import { pythonWithDask, QUICK_PYTHON } from "../setup/python.ts";
 import { root } from "../common/package.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine, run } from "../common/run.ts";
-import { wrapped } from "../common/wrap_text.ts";
-import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
+import { conformancePage } from "./conformance_page.ts";
+import { judge, type Result, type Results, runWithRetries } from "./conformance_results.ts";
 import { gateSample } from "../common/commit_sample.ts";
 import { download } from "../setup/download.ts";
 import { exitWithCounts } from "./suite_runner.ts";
@@ -48,7 +48,7 @@ async function readLines(file: URL): Promise<string[]> {
 }
 
 /** Returns the reasons of the expected failures, by test id. */
-async function knownFailures(): Promise<Map<string, string>> {
+export async function knownFailures(): Promise<Map<string, string>> {
   return new Map(
     (await readLines(new URL("failures.tsv", FOLDER))).map((line) => line.split("\t") as [string, string]),
   );
@@ -173,42 +173,11 @@ async function runAll(
   });
 }
 
-/** Returns the content of `docs/conformance.md`. */
-function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<string, string>): string {
-  const byFile = Map.groupBy(results, ({ id }) => id.split("::")[0] ?? id);
-  const isPassed = ({ outcome }: Result) => outcome === "passed";
-  const rows = Array.from(
-    byFile,
-    ([file, some]) => `| ${file} | ${some.length} | ${some.filter(isPassed).length} |`,
-  );
-  const failed = results.filter((result) => !isPassed(result));
-  return [
-    "# Dask's own tests on our scheduler",
-    "",
-    wrapped(
-      "Written by `deno task test conformance --write`; do not edit. Clients, workers and nannies are Python's, " +
-        "unchanged; the scheduler is ours, in a process of its own. A test counts if it speaks to its scheduler " +
-        "over the address alone, and passes on Python's own scheduler in a process of its own " +
-        "(`tests/conformance/scheduler_plugin.py`).",
-    ),
-    "",
-    wrapped(
-      "CI runs a sample of the older and smaller set of tests that Debian packages (`tests/conformance/debian.txt`). " +
-        "A run fails if that download or its checksum fails, if a test fails that " +
-        `\`tests/conformance/failures.tsv\` does not list, or if it needs more than ${RETRY_BUDGET} retries in ` +
-        "total. Many tests depend on timing, so a failing one is retried up to three times.",
-    ),
-    "",
-    `Tests: ${name}. Passed: ${results.filter(isPassed).length} of ${results.length}.`,
-    "",
-    "| file | counted | passed |",
-    "|---|--:|--:|",
-    ...rows.sort(),
-    "",
-    ...failed.length === 0 ? [] : ["What fails, and why:", ""],
-    ...failed.map(({ id, reason }) => wrapped(`- \`${id}\`: ${known.get(id) ?? reason}`, "  ")),
-    "",
-  ].join("\n");
+async function daskVersion(python: string): Promise<string> {
+  const script = "import distributed; print(distributed.__version__)";
+  const { code, output } = await run([python, "-c", script], { quiet: true });
+  if (code !== 0) throw new Error(`"${python}" can't import distributed: ${output}`);
+  return output.trim();
 }
 
 async function main(args: readonly string[]): Promise<Counts> {
@@ -228,11 +197,13 @@ async function main(args: readonly string[]): Promise<Counts> {
     const known = await knownFailures();
     const named = (await readLines(suite.list)).filter((id) => id.includes(text["only"] ?? ""));
     const ids = gateSample(named, 6);
-    const ran = await runAll(suite, await pythonWithDask(), known, ids);
+    const python = await pythonWithDask();
+    const ran = await runAll(suite, python, known, ids);
     const { counts, lines } = judge(ran, known);
     for (const line of lines) printLine(line);
     if (on["write"] === true) {
-      await Deno.writeTextFile(new URL("docs/conformance.md", root), report(ran.results, suite, known));
+      const page = conformancePage(ran.results, known, suite.name, await daskVersion(python));
+      await Deno.writeTextFile(new URL("docs/conformance.md", root), page);
     }
     return counts;
   } finally {
