@@ -72,7 +72,9 @@ export function registeredBodies(
   functions: readonly AnyFunction[],
   entry: AnyFunction,
 ): { readonly bodyOf: (fn: AnyFunction) => Uint8Array; readonly hasValues: boolean } {
-  const links = new Links(new Capture(entry), new Map());
+  const capture = new Capture(entry);
+  capture.isOfClasses = true;
+  const links = new Links(capture, new Map());
   const group = links.bodyOf(functions, "classes");
   if (group.inputs !== undefined) throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
   const hasValues = links.captures.length > 0;
@@ -195,8 +197,9 @@ class Links {
     const rejection = capture.isAutomatic ? whyNotCaptured(object) : undefined;
     if (rejection !== undefined) return rejection;
     // The classes are not complete while their own values are decoded.
-    const isOfClasses = this.#root === undefined;
-    return isOfClasses && classWithPrototype(Object.getPrototypeOf(object))?.codec ? WITH_CODEC : undefined;
+    return capture.isOfClasses && classWithPrototype(Object.getPrototypeOf(object))?.codec
+      ? WITH_CODEC
+      : undefined;
   }
 
   #addFunction(fn: AnyFunction): Link | Rejection {

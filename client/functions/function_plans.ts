@@ -13,6 +13,7 @@ import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { Later } from "./program/call_sites.ts";
+import { findChangedField } from "./changed_classes.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { type ExportSearch, findExport } from "./exported_functions.ts";
 import { FunctionSourceError, refuse } from "./function_refusals.ts";
@@ -51,6 +52,8 @@ export class Capture {
   isAutomatic = false;
   /** Whether values were given to `closure`. */
   isExplicit = false;
+  /** Whether the registered classes are being serialized, and not a function. */
+  isOfClasses = false;
   /** Where the values that were read come from. */
   origins: Origins | undefined = undefined;
   /** Why a function that a module exports is sent with its values instead, if one is. */
@@ -142,10 +145,7 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
     checkNested(own.fn);
     return plan;
   }
-  // The program may have changed static fields, so they are read like variables. Those of a registered class
-  // are not, because its tasks must all have the same class.
-  const hasStatics = capture.isAutomatic && isClass(fn) && hasProperties(fn) && scopesNeed() === undefined &&
-    classWithPrototype(fn.prototype) === undefined;
+  const hasStatics = isClass(fn) && readsStatics(fn, capture);
   const isPlain = !isClass(fn) && !hasProperties(fn);
   const mayDiffer = hasStatics || (isClass(fn) && findChange(fn, "itself") !== undefined);
   const code = (isPlain ? knownBody(fn) : undefined) ?? (capture.isAutomatic ? globalBody(fn) : undefined) ??
@@ -156,6 +156,17 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
     : exportOrClass(fn, capture, hasStatics);
   if (plan.captures === undefined && plan.code.usesProperty === undefined) valueBodies.set(fn, plan.code);
   return plan;
+}
+
+/**
+ * Whether the static fields of a class are read like variables, because the program may have changed them.
+ * A registered class goes with every task, which that would slow down, so it needs evidence of a change.
+ */
+function readsStatics(type: AnyFunction, capture: Capture): boolean {
+  if (classWithPrototype(type.prototype) !== undefined) {
+    return capture.isOfClasses && findChangedField(type, textOf(type)) !== undefined;
+  }
+  return capture.isAutomatic && hasProperties(type) && scopesNeed() === undefined;
 }
 
 function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan { // hot: per function
