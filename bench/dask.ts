@@ -3,7 +3,7 @@
  * single-threaded workers, as real processes, and they alternate in running the same programs. Prints a
  * table, and writes it to `docs/performance.md`.
  *
- * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--no-write]`. Without `--python`, an
+ * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--write]`. Without `--python`, an
  * environment with `distributed` is created in the user's cache.
  */
 
@@ -21,34 +21,27 @@ import {
   PROTOCOLS,
   startCluster,
 } from "./clusters.ts";
-import {
-  describeEnvironment,
-  type Measured,
-  PAGE,
-  replaceSection,
-  type Runs,
-  type Sizes,
-  table,
-} from "./report.ts";
+import { type Measured, type Runs, type Sizes, table, WRITE_FLAG, writeSection } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
-import { full, workloads } from "./workloads.ts";
+import { full } from "./workloads.ts";
 import type { TlsRole } from "../mod.ts";
 
 /** Workload sizes for `--quick`. */
-const quick: Sizes = { ...full, tasks: 200, leaves: 32, submits: 20, calls: 200 };
+const quick: Sizes = { ...full, tasks: 200, leaves: 32, calls: 200 };
 
 /**
  * Workload sizes for Dask, which would take many minutes with the full ones. Its rates barely depend on the
  * size.
  */
-const forDask: Sizes = { ...full, tasks: 2000, leaves: 512, submits: 200 };
+const forDask: Sizes = { ...full, tasks: 2000, leaves: 512 };
+
+/** The workloads that both kinds run, in this order. `peers.ts` has the latency of single tasks. */
+const WORKLOADS = ["mapGather", "tree", "rpc"];
 
 /** Options of a comparison. */
 interface Comparison {
   /** Number of clusters of each kind and protocol. */
   readonly repeats: number;
-  /** Names of the workloads that each kind runs, in order. */
-  readonly names: Readonly<Record<Kind, readonly string[]>>;
   /** Workload sizes for each kind. */
   readonly sizes: Readonly<Record<Kind, Sizes>>;
   /** Python interpreter with `distributed`. */
@@ -59,15 +52,15 @@ interface Comparison {
 
 /** Runs a client program on a new cluster, and returns its measurements. */
 async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): Promise<Measured> {
-  const { python, certificates, names: { [kind]: names }, sizes: { [kind]: sizes } } = comparison;
+  const { python, certificates, sizes: { [kind]: sizes } } = comparison;
   if (kind === "python") {
     await using cluster = await startCluster({ kind, nannies: true, protocol, python, certificates });
-    const command = [...cluster.clientCommand("workloads.py"), JSON.stringify(sizes), ...names] as const;
+    const command = [...cluster.clientCommand("workloads.py"), JSON.stringify(sizes), ...WORKLOADS] as const;
     return await printedBy<Measured>({ command });
   }
   await using runner = await WorkloadRunner.start({ protocol, certificates, nannies: true }, sizes);
   const measured: Record<string, number[]> = {};
-  for (const name of names) measured[name] = await runner.run(name);
+  for (const name of WORKLOADS) measured[name] = await runner.run(name);
   return measured;
 }
 
@@ -104,41 +97,28 @@ async function compare(comparison: Comparison): Promise<Runs> {
   return runs;
 }
 
-/** Writes the results to `docs/performance.md`. */
-async function writeComparison(
-  runs: Runs,
-  { repeats, sizes, python }: Comparison,
-  loadBefore: number,
-): Promise<void> {
-  const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
-  const facts = `${await describeEnvironment(python)} Clusters of each kind: ${repeats}; load before: ` +
-    `${loadBefore.toFixed(2)}. Dask ran ${tasks} tasks per map and ${leaves} numbers per tree.`;
-  await replaceSection(PAGE, "compare", `${facts}\n\n${table(runs, sizes.deno, sizes.python)}`);
-}
-
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
     python: { type: "string", value: "PROGRAM", help: "Python that has distributed" },
     repeats: { type: "string", value: "N", help: "Clusters of each kind and protocol [3]" },
-    quick: { type: "boolean", help: "Small workloads on one cluster each; writes nothing" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+    quick: { type: "boolean", help: "Small workloads on one cluster each" },
+    write: WRITE_FLAG,
   });
   const isQuick = on["quick"] ?? false;
   await using certificates = await makeCertificates();
   const comparison: Comparison = {
     repeats: Number(text["repeats"] ?? (isQuick ? "1" : "3")),
-    names: { deno: Object.keys(workloads), python: Object.keys(workloads) },
     sizes: isQuick ? { deno: quick, python: quick } : { deno: full, python: forDask },
     python: text["python"] ?? await pythonWithDask(),
     certificates,
   };
-  const [loadBefore = 0] = Deno.loadavg();
-  const runs = await compare(comparison);
-  printLine(`\n${table(runs, comparison.sizes.deno, comparison.sizes.python)}`);
-  if (!isQuick && on["write"] !== false) {
-    await writeComparison(runs, comparison, loadBefore);
-    printLine("\nwritten to docs/performance.md");
-  }
+  const { repeats, sizes } = comparison;
+  const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
+  const facts =
+    `Clusters of each kind: ${repeats}. Dask ran ${tasks} tasks per map and ${leaves} numbers per tree.`;
+  const report = `${facts}\n\n${table(await compare(comparison), sizes.deno, sizes.python)}`;
+  printLine(`\n${report}`);
+  if (on["write"] === true) await writeSection("dask", report);
 }
 
 if (import.meta.main) await main();

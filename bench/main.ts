@@ -1,10 +1,13 @@
 /**
- * Entry point of `deno task bench [NAME]`. Without a name, it compares this package with Python's Dask, and
- * then with Ray and other task systems. `docs/performance.md` describes each benchmark.
+ * Entry point of `deno task bench [NAME]`. Without a name, it measures all figures of
+ * `docs/performance.md`, which describes each benchmark.
  */
 
 import { printLine } from "../tools/common/run.ts";
 import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/common/subcommands.ts";
+import { pythonWithDask } from "../tools/setup/python.ts";
+import { writeHeadlines } from "./headlines.ts";
+import { describeEnvironment, writeSection } from "./report.ts";
 
 /** The benchmarks, by name. */
 export const BENCHMARKS = {
@@ -13,6 +16,11 @@ export const BENCHMARKS = {
   peers: program(
     "bench/peers.ts",
     "Small tasks, compared with Dask, Ray, HyperQueue, BullMQ and a thread pool",
+  ),
+  features: program(
+    "bench/features/main.ts",
+    "Closures, Bags, Tables, the cache, the relay and commands, on small and large inputs",
+    ["--no-lock"],
   ),
   jobs: program("bench/jobs/main.ts", "The thumbnails and the sweep of examples/, compared with piscina"),
   idioms: program("bench/idioms/main.ts", "Concurrent calls, locks, tables and spilling, compared with Dask"),
@@ -45,28 +53,49 @@ export const BENCHMARKS = {
   journal: program("bench/journal/main.ts", "The overhead of a journal, and the time of a restart from it"),
 } as const;
 
-async function compareWithPeers(args: readonly string[]): Promise<number> {
-  const other = args.find((arg) => arg !== "--quick" && arg !== "--no-write");
-  if (other !== undefined) {
+/** The benchmarks of `docs/performance.md`, with their options. */
+const MANUAL: readonly (readonly [name: keyof typeof BENCHMARKS, ...options: string[]])[] = [
+  ["peers"],
+  ["dask"],
+  ["features"],
+  ["idioms", "--rounds", "1"],
+  ["transfers", "--rounds", "3"],
+  ["bag"],
+  ["table"],
+  ["jobs"],
+  ["journal"],
+  ["relay", "--rounds", "3"],
+  ["bag-large", "--size", "2GB"],
+  ["table-large", "--random", "--size", "3GiB"],
+];
+
+/** Measures all figures of the manual, and writes them. One benchmark's failure does not stop the others. */
+async function measureAll(args: readonly string[]): Promise<number> {
+  if (args.length > 0) {
     printLine(
-      `${other} needs the name of a benchmark before it, as in: deno task bench dask ${args.join(" ")}`,
+      `Options need the name of a benchmark before them, as in: deno task bench dask ${args.join(" ")}`,
     );
     return USAGE_ERROR;
   }
-  const code = await runSubcommand(BENCHMARKS.dask, args);
-  if (code !== 0 || args.includes("--quick")) return code;
-  return await runSubcommand(BENCHMARKS.transfers, []) || await runSubcommand(BENCHMARKS.peers, args);
+  await writeSection("machine", await describeEnvironment(await pythonWithDask()));
+  const failed: string[] = [];
+  for (const [name, ...options] of MANUAL) {
+    printLine(`\n== ${name}`);
+    if (await runSubcommand(BENCHMARKS[name], [...options, "--write"]) !== 0) failed.push(name);
+  }
+  await writeHeadlines();
+  if (failed.length > 0) printLine(`These failed, and still have their old figures: ${failed.join(", ")}`);
+  return failed.length > 0 ? 1 : 0;
 }
 
 if (import.meta.main) {
   Deno.exitCode = await dispatch({
     task: "bench",
     summary:
-      "Without a name, runs `dask`, `transfers` and `peers`, which install the other systems. The tables\n" +
-      "of `dask` and `peers` go to docs/performance.md, unless --no-write is given. --quick is a short run\n" +
-      "of `dask` alone.\n" +
+      "Without a name, measures all figures of docs/performance.md and README.md, and writes them there.\n" +
+      "That installs the other systems, and takes about 40 minutes on two cores.\n" +
       "`deno task bench NAME --help` lists the options of a benchmark.",
     subcommands: BENCHMARKS,
-    runDefault: compareWithPeers,
+    runDefault: measureAll,
   }, Deno.args);
 }

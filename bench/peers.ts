@@ -1,11 +1,11 @@
 /**
  * Compares the latency of single tasks and the throughput of small tasks with other systems: Python's Dask,
  * Ray, HyperQueue, BullMQ with Redis, and an in-process thread pool (piscina) as the upper bound for one
- * machine. Each has two single-threaded workers. Prints a table, and writes it to `docs/performance.md`.
+ * machine. Each has two single-threaded workers.
  * Missing systems are installed: Redis with `apt-get`, the others into the user's cache. BullMQ is left out
  * if Redis is unavailable.
  *
- * `deno task bench peers [--rounds N] [--only TEXT] [--no-write]`
+ * `deno task bench peers [--rounds N] [--only TEXT] [--write]`
  */
 
 import { dirname } from "node:path";
@@ -18,7 +18,7 @@ import { cacheFolder } from "../tools/setup/cache_folder.ts";
 import { toolFlags } from "../tools/common/flags.ts";
 import { printLine, run } from "../tools/common/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
-import { describeEnvironment, PAGE, quantile, replaceSection } from "./report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
 
@@ -31,6 +31,9 @@ interface Measured {
 }
 
 const NODE_PACKAGES = ["bullmq@6.9.14", "ioredis@6.2.0", "piscina@5.4.0"];
+
+/** A system whose round takes longer than this runs only once. */
+const SLOW_SECONDS = 30;
 
 const programs = new URL("peers/", import.meta.url);
 
@@ -110,6 +113,12 @@ async function pythonWith(name: string): Promise<string> {
   return program;
 }
 
+/** Returns the name and the installed version of a Python package. */
+async function versionOf(python: string, name: string): Promise<string> {
+  const program = `from importlib.metadata import version; print(version("${name}"))`;
+  return `${name} ${(await run([python, "-c", program], { quiet: true })).output.trim()}`;
+}
+
 async function must(command: Command): Promise<void> {
   const { code, output } = await run(command, { quiet: true });
   if (code !== 0) throw new Error(`"${command.join(" ")}" failed:\n${output}`);
@@ -118,8 +127,8 @@ async function must(command: Command): Promise<void> {
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
     rounds: { type: "string", value: "N", help: "How often each system is started [3]" },
-    only: { type: "string", value: "TEXT", help: "Only systems with this in their name; writes nothing" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+    only: { type: "string", value: "TEXT", help: "Only systems with this in their name" },
+    write: WRITE_FLAG,
   });
   const only = text["only"];
   const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
@@ -136,18 +145,21 @@ async function main(): Promise<void> {
     "this package, tls": () => onCluster({ kind: "deno", protocol: "tls", certificates }),
     "this package, tcp": () => onCluster({ kind: "deno", protocol: "tcp", certificates }),
     "Python Dask, tls": () => onCluster({ kind: "python", protocol: "tls", certificates, python }),
-    "Python Dask, tcp": () => onCluster({ kind: "python", protocol: "tcp", certificates, python }),
     "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
     "HyperQueue, a process for each task": () => measured([hyperQueuePython, pathOf("hyperqueue_peer.py")]),
     ...redis !== undefined && { "BullMQ with Redis, tcp": () => bullmq(redis, nodeFolder) },
     "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
   };
+  const slow = new Set<string>();
   const results: Record<string, Measured[]> = {};
   for (let round = 1; round <= rounds; round++) {
     for (const [name, measure] of Object.entries(peers)) {
       if (only !== undefined && !name.includes(only)) continue;
+      if (slow.has(name)) continue;
       printLine(`round ${round} of ${rounds}: ${name}`);
+      const start = performance.now();
       (results[name] ??= []).push(await measure());
+      if (performance.now() - start > 1000 * SLOW_SECONDS) slow.add(name);
     }
   }
 
@@ -166,10 +178,10 @@ async function main(): Promise<void> {
     }),
   ];
   printLine(`\n${lines.join("\n")}`);
-  if (only === undefined && on["write"] !== false) {
-    const facts = `${await describeEnvironment(python)} Rounds: ${rounds}.`;
-    await replaceSection(PAGE, "peers", `${facts}\n\n${lines.join("\n")}`);
-    printLine("\nwritten to docs/performance.md");
+  if (on["write"] === true) {
+    const versions = [await versionOf(rayPython, "ray"), await versionOf(hyperQueuePython, "hyperqueue")];
+    const facts = `${[...versions, ...NODE_PACKAGES].join(", ")}. Rounds: up to ${rounds}.`;
+    await writeSection("peers", `${facts}\n\n${lines.join("\n")}`);
   }
 }
 

@@ -2,7 +2,7 @@
  * Measures transfers from a relayed worker beside direct ones, with real processes over mutual TLS: their
  * rate, the memory that they add to the scheduler, and the latency of another client's tasks. Needs Linux.
  *
- * `deno task bench relay [--mib N] [--pieces N] [--rounds N] [--no-write]`
+ * `deno task bench relay [--mib N] [--pieces N] [--rounds N] [--write]`
  */
 
 import { wholeNumber } from "../cli/flags/flags.ts";
@@ -13,7 +13,7 @@ import { statusBytes } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/common/flags.ts";
 import { printLine } from "../tools/common/run.ts";
 import { makeCertificates } from "./clusters.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "./report.ts";
 
 const MIB = 2 ** 20;
 /** Milliseconds between the other client's tasks, so that they take little CPU time from the transfer. */
@@ -63,12 +63,11 @@ async function main(): Promise<void> {
     mib: { type: "string", value: "N", help: "MiB of each transfer [2048]" },
     pieces: { type: "string", value: "N", help: "Results that make up a transfer [4]" },
     rounds: { type: "string", value: "N", help: "Transfers of each kind [5]" },
-    "no-write": { type: "boolean", help: "Only print the table; leave docs/performance.md as it is" },
+    write: WRITE_FLAG,
   });
   const mib = wholeNumber("mib", text["mib"] ?? "2048", 1, 65_536);
   const pieces = wholeNumber("pieces", text["pieces"] ?? "4", 1, 10_000);
   const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 100);
-  const load = Deno.loadavg()[0]?.toFixed(2);
 
   await using stack = new AsyncDisposableStack();
   const certificates = stack.use(await makeCertificates());
@@ -117,7 +116,7 @@ async function main(): Promise<void> {
   };
   const ratio = quantile(relayed.rates.map((rate, i) => rate / (direct.rates[i] ?? NaN)));
   const report = [
-    `${await machine()}; ${today()}. Rounds: ${rounds}; load before: ${load}.`,
+    `Rounds: ${rounds}.`,
     "",
     `| transfer of ${mib} MiB | rate | added to the scheduler, at most | another client's task, median | p99 |`,
     "|---|--:|--:|--:|--:|",
@@ -133,7 +132,7 @@ async function main(): Promise<void> {
     } MiB above its memory before them, which includes the other client's tasks.`,
   ].join("\n");
   printLine(report);
-  if (on["no-write"] !== true) await replaceSection(PAGE, "relay", report);
+  if (on["write"] === true) await writeSection("relay", report);
 }
 
 if (import.meta.main) await main();

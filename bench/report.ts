@@ -58,28 +58,10 @@ function rows(sizes: Sizes): Row[] {
       value: (m) => sizes.tasks / (of(m, "mapGather")[0] ?? NaN),
     },
     {
-      name: `map + gather of ${count(sizes.tasks)} tasks, later rounds`,
-      unit: "tasks/s",
-      isRate: true,
-      value: (m) => sizes.tasks / quantile(of(m, "mapGather").slice(1)),
-    },
-    {
       name: `tree reduction of ${count(sizes.leaves)} numbers`,
       unit: "tasks/s",
       isRate: true,
       value: (m) => (2 * sizes.leaves - 1) / quantile(of(m, "tree")),
-    },
-    {
-      name: "submit → result, median",
-      unit: "ms",
-      isRate: false,
-      value: (m) => 1e3 * quantile(of(m, "latency")),
-    },
-    {
-      name: "submit → result, p99",
-      unit: "ms",
-      isRate: false,
-      value: (m) => 1e3 * quantile(of(m, "latency"), 0.99),
     },
     {
       name: "RPC round trip, median",
@@ -147,8 +129,14 @@ function shown(value: number, { unit }: Row): string {
 /** The page with the tables. */
 export const PAGE: URL = new URL("../docs/performance.md", import.meta.url);
 
+/** The flag with which a benchmark writes its section of the page. */
+export const WRITE_FLAG = {
+  type: "boolean",
+  help: "Write the results to docs/performance.md [off]",
+} as const;
+
 /** Splits a Markdown file at the markers `<!-- NAME: begin -->` and `<!-- NAME: end -->`. */
-async function aroundSection(
+export async function aroundSection(
   file: URL,
   name: string,
 ): Promise<readonly [before: string, section: string, after: string]> {
@@ -164,6 +152,11 @@ export async function replaceSection(file: URL, name: string, text: string): Pro
   const [before, , after] = await aroundSection(file, name);
   const lines = text.split("\n").map((line) => line.startsWith("|") ? line : wrapped(line)).join("\n");
   await Deno.writeTextFile(file, `${before}\n${lines}\n${after}`);
+}
+
+/** Replaces a section of `docs/performance.md`. */
+export function writeSection(name: string, text: string): Promise<void> {
+  return replaceSection(PAGE, name, text);
 }
 
 /** Describes the machine and the versions. */

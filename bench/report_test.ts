@@ -15,7 +15,7 @@ const sizes: Sizes = {
 function measured(factor: number): Measured {
   const seconds = [4, 1, 2].map((s) => s * factor);
   return Object.fromEntries(
-    ["mapGather", "tree", "latency", "rpc"].map((name) => [name, seconds]),
+    ["mapGather", "tree", "rpc"].map((name) => [name, seconds]),
   );
 }
 
@@ -39,9 +39,8 @@ Deno.test("table shows rates, times, speed-ups and the cost of TLS", () => {
     line("map + gather of 1,000 tasks, new cluster | tls"),
     "| map + gather of 1,000 tasks, new cluster | tls | 25.0 tasks/s | 200 tasks/s | 8.0× | 25 % |  |",
   );
-  assertMatch(line("submit → result, median | tcp"), /16,000 ms \| 2,000 ms \| 8\.0× \| {2}\| {2}\|$/);
-  assertMatch(line("submit → result, median | tls"), /20,000 ms \| 2,500 ms \| 8\.0× \| 25 % \| {2}\|$/);
-  assertMatch(line("RPC round trip, median | tls"), /\| 500 ms \|$/);
+  assertMatch(line("RPC round trip, median | tcp"), /16,000 ms \| 2,000 ms \| 8\.0× \| {2}\| 500 ms \|$/);
+  assertMatch(line("RPC round trip, median | tls"), /20,000 ms \| 2,500 ms \| 8\.0× \| 25 % \| 500 ms \|$/);
   assertMatch(lines.at(-1) ?? "", /a thread and back took 0\.05 ms\.$/);
 });
 

@@ -32,7 +32,7 @@ class Program:
         for _ in range(self.sizes["rounds"]):
             inputs = self.distinct(self.sizes["tasks"])
             start = time.perf_counter()
-            futures = self.client.map(inc, inputs)
+            futures = self.client.map(inc, inputs, pure=False)
             values = await self.client.gather(futures)
             yield time.perf_counter() - start
             assert values == [x + 1 for x in inputs]
@@ -43,26 +43,17 @@ class Program:
             inputs = self.distinct(self.sizes["leaves"])
             start = time.perf_counter()
             kept = []
-            level = self.client.map(inc, inputs)
+            level = self.client.map(inc, inputs, pure=False)
             while len(level) > 1:
                 kept.append(level)
-                level = self.client.map(add, level[::2], level[1::2])
+                level = self.client.map(add, level[::2], level[1::2], pure=False)
             total = await level[0]
             yield time.perf_counter() - start
             assert total == sum(inputs) + len(inputs)
             del kept, level
 
-    async def latency(self):
-        for x in self.distinct(self.sizes["submits"]):
-            start = time.perf_counter()
-            future = self.client.submit(inc, x)
-            value = await future
-            yield time.perf_counter() - start
-            assert value == x + 1
-            del future
-
     async def rpc(self):
-        future = self.client.submit(inc, *self.distinct(1))
+        future = self.client.submit(inc, *self.distinct(1), pure=False)
         await future
         for _ in range(self.sizes["calls"]):
             start = time.perf_counter()
@@ -82,7 +73,6 @@ async def main():
         workloads = {
             "mapGather": program.map_gather,
             "tree": program.tree,
-            "latency": program.latency,
             "rpc": program.rpc,
         }
         results = {name: [seconds async for seconds in workloads[name]()] for name in names}

@@ -2,7 +2,7 @@
  * Shuffles more data than two workers can hold, kills one of them halfway, and checks the result. Their
  * nannies enforce the memory limit. The data and the spill files are in a temporary folder. Needs Linux.
  *
- * `deno task bench bag-large [--size 4GB] [--job groupBy|join] [--memory-limit 500MiB] [--no-kill]`
+ * `deno task bench bag-large [--size 4GB] [--job groupBy|join] [--memory-limit 500MiB] [--no-kill] [--write]`
  */
 
 import { assertEquals } from "@std/assert";
@@ -12,6 +12,7 @@ import { Client, closure, type ProgressReport } from "../../mod.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates, startCluster } from "../clusters.ts";
+import { WRITE_FLAG, writeSection } from "../report.ts";
 import { LINE_BYTES, type Sale, saleOf, writeSales } from "./data.ts";
 
 const GROUP_ROWS = 50;
@@ -40,6 +41,7 @@ const { text, on } = toolFlags(Deno.args, {
   job: { type: "string", value: "NAME", help: "groupBy in groups of 50 rows, or join with itself [groupBy]" },
   "memory-limit": { type: "string", value: "BYTES", help: "Memory limit of each worker [500MiB]" },
   kill: { type: "boolean", help: "Kill a worker when half of the tasks are done [on]" },
+  write: WRITE_FLAG,
 });
 const job = JOBS[text["job"] ?? "groupBy"];
 if (job === undefined) throw new Error(`--job must be one of ${Object.keys(JOBS).join(", ")}`);
@@ -86,5 +88,8 @@ assertEquals(total, expected);
 for (const pid of await workerPids()) peaks.push(peakOf(pid));
 const starts = cluster.workers.flatMap(({ stderr }) => stderr.match(/Registered to:/g) ?? []).length;
 const megabytes = Math.round((await Deno.stat(`${folder}/sales.ndjson`)).size / 1e6);
-printLine(`${megabytes} MB in ${time}, with the right result`);
-printLine(`restarts of workers: ${starts - 2}; peak memory of each process: ${peaks.join(", ")} MiB`);
+const report =
+  `${megabytes.toLocaleString("en")} MB on workers of ${memory.limit} took ${time}, with the right result. ` +
+  `Restarts of workers: ${starts - 2}. Peak memory of a worker: ${Math.max(...peaks)} MiB.`;
+printLine(report);
+if (on["write"] === true) await writeSection("bag-large", report);

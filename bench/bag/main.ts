@@ -1,9 +1,9 @@
 /**
  * Compares Bags with Dask Bag, Dask DataFrame and DuckDB, on two cores each, and checks that their results
  * are equal. Each measurement follows a run on a file of 5 % of the size. Then runs the comparisons of
- * `pipelines.ts`. Prints two tables, and writes them to `docs/performance.md`.
+ * `pipelines.ts`.
  *
- * `deno task bench bag [--rounds N] [--rows N] [--only JOB] [--no-peers] [--no-write]`
+ * `deno task bench bag [--rounds N] [--rows N] [--only JOB] [--no-peers] [--write]`
  */
 
 import { assertEquals } from "@std/assert";
@@ -15,7 +15,7 @@ import { toolFlags } from "../../tools/common/flags.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 import { writeSales } from "./data.ts";
 import { JOBS, type Totals } from "./jobs.ts";
 import { PIPELINES } from "./pipelines.ts";
@@ -45,10 +45,10 @@ const { text, on } = toolFlags(Deno.args, {
   only: {
     type: "string",
     value: "JOB",
-    help: `One of ${Object.keys({ ...JOBS, ...PIPELINES }).join(", ")}; writes nothing`,
+    help: `One of ${Object.keys({ ...JOBS, ...PIPELINES }).join(", ")}`,
   },
-  peers: { type: "boolean", help: "Measure the other systems too; otherwise writes nothing [on]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  peers: { type: "boolean", help: "Measure the other systems too [on]" },
+  write: WRITE_FLAG,
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 const rows = wholeNumber("rows", text["rows"] ?? "4000000", 1000, 1e9);
@@ -71,10 +71,9 @@ await using ours = await startCluster({ kind: "deno", ...common });
 await using client = await Client.connect(ours.address, { security: certificates.security });
 
 async function onOurs(job: keyof typeof JOBS): Promise<Measured> {
-  const impure = client.with({ pure: false }); // so that no round reuses a result
-  await JOBS[job](impure, small);
+  await JOBS[job](client, small);
   const start = performance.now();
-  const totals = await JOBS[job](impure, large);
+  const totals = await JOBS[job](client, large);
   return { seconds: (performance.now() - start) / 1000, totals };
 }
 
@@ -115,13 +114,8 @@ for (const [job, compare] of Object.entries(PIPELINES)) {
   pipelines.push(await compare({ client, small, large, rows, rounds }));
   printLine(pipelines.at(-1) ?? "");
 }
-if (text["only"] === undefined && hasPeers && on["write"] !== false) {
+if (on["write"] === true) {
   const facts = `DuckDB ${DUCKDB}. Rows: ${rows.toLocaleString("en")}. Rounds: up to ${rounds}.`;
-  await replaceSection(
-    PAGE,
-    "bag",
-    [`${await describeEnvironment(python)} ${facts}`, "", ...lines].join("\n"),
-  );
-  await replaceSection(PAGE, "pipelines", pipelines.join("\n"));
-  printLine("\nwritten to docs/performance.md");
+  await writeSection("bag", [facts, "", ...lines].join("\n"));
+  await writeSection("pipelines", pipelines.join("\n"));
 }

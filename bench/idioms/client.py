@@ -7,6 +7,7 @@ import random
 import sys
 import time
 from datetime import datetime
+from functools import partial
 
 import numpy
 from dask import config, delayed, optimize
@@ -144,7 +145,7 @@ async def records(client, count, start):
 
 def outer(x):
     with worker_client() as inner:
-        return inner.submit(lambda y: y + 1, x).result()
+        return inner.submit(lambda y: y + 1, x, pure=False).result()
 
 
 async def nested(client, count, start):
@@ -161,14 +162,14 @@ class Counter:
 
 async def actors(client, count, start):
     async def answer():
-        counter = await client.submit(Counter, actor=True, pure=False)
+        counter = await client.submit(Counter, actor=True)
         return await counter.add() == 1
 
     return all(await asyncio.gather(*[answer() for _ in range(count)]))
 
 
 async def crowd(client, count, start):
-    made = [client.submit(Counter, actor=True, pure=False) for _ in range(count)]
+    made = [client.submit(Counter, actor=True) for _ in range(count)]
     counters = await client.gather(made)
     return all(answer == 1 for answer in await asyncio.gather(*[counter.add() for counter in counters]))
 
@@ -194,9 +195,9 @@ async def weights(client, count, start):
     def train(server):
         return server.push(server.pull().result()).result()
 
-    server = await client.submit(Weights, actor=True, pure=False)
+    server = await client.submit(Weights, actor=True)
     start()
-    return set(await client.gather(client.map(train, [server] * count, pure=False))) == {125_000}
+    return set(await client.gather(client.map(train, [server] * count))) == {125_000}
 
 
 async def callers(client, count, start):
@@ -218,7 +219,7 @@ async def urgent(client, count, start):
     start()
     last = 0
     for _ in range(count):
-        last = client.submit(lambda x: x + 1, last, priority=1, pure=False)
+        last = client.submit(lambda x: x + 1, last, priority=1)
     return await last == count
 
 
@@ -279,6 +280,8 @@ async def main():
     config.set({"optimization.fuse.delayed": variant == "fused"})
     security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)
     async with Client(address, security=security, asynchronous=True) as client:
+        # As in client.ts, calls are not pure, so Dask need not hash their arguments.
+        client.submit, client.map = partial(client.submit, pure=False), partial(client.map, pure=False)
         for times in (math.ceil(int(count) / 10), int(count)):
             starts = [time.perf_counter()]
             assert await globals()[name](client, times, lambda: starts.append(time.perf_counter())), name

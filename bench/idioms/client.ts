@@ -35,7 +35,7 @@ function noise(_: number, length: number): Uint8Array {
 }
 
 function bytesOf(client: Client, count: number, nbytes: number): Future<Uint8Array>[] {
-  return client.with({ pure: true }).map(noise, distinct(count), indices(count).fill(nbytes));
+  return client.map(noise, distinct(count), indices(count).fill(nbytes));
 }
 
 function compute(client: Client, tasks: Delayed<number>[]): Promise<number[]> {
@@ -201,7 +201,7 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const batch = client.map((_: number) => new Promise((done) => setTimeout(done, 100)), distinct(200));
     await wait(batch.slice(0, 4));
     start();
-    const urgent = client.with({ priority: 1, pure: false });
+    const urgent = client.with({ priority: 1 });
     const next = (x: number) => x + 1;
     let last = urgent.submit(next, 0);
     for (let i = 1; i < count; i++) last = urgent.submit(next, last);
@@ -218,16 +218,14 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
   uneven: pipelines(increased, sumOf, (i) => 1_000_000 + i * 7919 % 10_007),
   callbacks: pipelines((array) => array.map((x) => x + 1), (array) => array.reduce((sum, x) => sum + x, 0)),
   async texts(client, count) {
-    const make = delayed((i: number) => "a line of text.\n".repeat(500_000 + i), { pure: false });
+    const make = delayed((i: number) => "a line of text.\n".repeat(500_000 + i));
     const upper = delayed((text: string) => text.toUpperCase());
     const measure = delayed((text: string) => text.length);
     const lengths = await compute(client, indices(count).map((i) => measure(upper(make(i)))));
     return lengths.every((length, i) => length === 16 * (500_000 + i));
   },
   async lines(client, count) {
-    const make = delayed((i: number) => " a line ".repeat(10).concat("\n").repeat(100_000 + i), {
-      pure: false,
-    });
+    const make = delayed((i: number) => " a line ".repeat(10).concat("\n").repeat(100_000 + i));
     const split = delayed((text: string) => text.split("\n"));
     const trim = delayed((lines: string[]) => lines.map((line) => line.trim()));
     const measure = delayed((lines: string[]) => lines.length);
@@ -269,7 +267,7 @@ function sumOf(array: Float64Array): number {
 
 /** Returns an idiom that creates arrays, increments each three times, and sums it. */
 function pipelines(addOne: typeof increased, addUp: typeof sumOf, lengthOf = (_i: number) => 1_000_000) {
-  const full = delayed((length: number, i: number) => new Float64Array(length).fill(i), { pure: false });
+  const full = delayed((length: number, i: number) => new Float64Array(length).fill(i));
   const make = (i: number) => full(lengthOf(i), i);
   const [increase, total] = [delayed(addOne), delayed(addUp)];
   return async (client: Client, count: number) => {

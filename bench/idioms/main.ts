@@ -1,8 +1,8 @@
 /**
  * Compares common usage patterns (idioms) with Dask: many concurrent calls, locks, shared tables, errors and
- * spilling. Prints a table, and writes it to `docs/performance.md`.
+ * spilling.
  *
- * `deno task bench idioms [--rounds N] [--only NAME] [--no-write]`
+ * `deno task bench idioms [--rounds N] [--only NAME] [--write]`
  */
 
 import { wholeNumber } from "../../cli/flags/flags.ts";
@@ -10,7 +10,7 @@ import { toolFlags } from "../../tools/common/flags.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 
 /**
  * An idiom's name in `client.ts` and `client.py`, optionally with `-fused`; its number of repetitions; and
@@ -57,14 +57,13 @@ const IDIOMS: readonly Idiom[] = [
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Rounds of each idiom [3]" },
-  only: { type: "string", value: "NAME", help: "Only this idiom; writes nothing" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  only: { type: "string", value: "NAME", help: "Only this idiom" },
+  write: WRITE_FLAG,
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 
 await using certificates = await makeCertificates();
 const python = await pythonWithDask();
-const [loadBefore = 0] = Deno.loadavg();
 const common = { protocol: "tls", certificates, python, nannies: true } as const;
 
 /** Starts a cluster of each kind, whose workers have this memory limit. */
@@ -96,8 +95,4 @@ for (const [name, count, what, limit] of IDIOMS) {
   lines.push(`| ${cells.join(" | ")} |`);
   printLine(lines.at(-1) ?? "");
 }
-if (text["only"] === undefined && on["write"] !== false) {
-  const head = `${await machine()}; ${today()}. Rounds: ${rounds}; load before: ${loadBefore.toFixed(2)}.`;
-  await replaceSection(PAGE, "idioms", [head, "", ...lines].join("\n"));
-  printLine("\nwritten to docs/performance.md");
-}
+if (on["write"] === true) await writeSection("idioms", [`Rounds: ${rounds}.`, "", ...lines].join("\n"));

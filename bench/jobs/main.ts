@@ -1,9 +1,9 @@
 /**
  * Compares a local cluster with piscina on the thumbnails and the sweep of `examples/`. Both run the
- * examples' task modules on a thread per core, and must return equal results. Prints a table, and writes it
- * to `docs/performance.md`. Installs Node, piscina and sharp into the user's cache.
+ * examples' task modules on a thread per core, and must return equal results. Installs Node, piscina and
+ * sharp into the user's cache.
  *
- * `deno task bench jobs [--rounds N] [--no-write]`
+ * `deno task bench jobs [--rounds N] [--write]`
  */
 
 import { assertEquals } from "@std/assert";
@@ -15,7 +15,7 @@ import { toolFlags } from "../../tools/common/flags.ts";
 import { cacheFolder } from "../../tools/setup/cache_folder.ts";
 import { root } from "../../tools/common/package.ts";
 import { printLine } from "../../tools/common/run.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 
 const NODE_PACKAGES = ["node@26.15.1", "piscina@5.4.0"];
 const NODE_FOLDER = `${cacheFolder()}/dask-distributed/jobs`;
@@ -138,7 +138,7 @@ async function compare(job: Job, folder: string, rounds: number): Promise<string
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
     rounds: { type: "string", value: "N", help: "How often each system runs each job [3]" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+    write: WRITE_FLAG,
   });
   const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
   await installForNode();
@@ -154,11 +154,8 @@ async function main(): Promise<void> {
     ...await compare(sweep(), folder, rounds),
   ].join("\n");
   printLine(`\n${table}`);
-  if (on["write"] !== false) {
-    const facts = `${await machine()}; ${NODE_PACKAGES.join(", ")}; ${today()}. Rounds: ${rounds}.`;
-    await replaceSection(PAGE, "jobs", `${facts}\n\n${table}`);
-    printLine("\nwritten to docs/performance.md");
-  }
+  const facts = `${NODE_PACKAGES.join(", ")}. Rounds: ${rounds}.`;
+  if (on["write"] === true) await writeSection("jobs", `${facts}\n\n${table}`);
 }
 
 if (import.meta.main) await main();

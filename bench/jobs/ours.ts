@@ -14,6 +14,6 @@ if (name === "price") registerClass(Estimate);
 await using client = await Client.connect();
 const began = performance.now();
 const results = await client.gather(
-  name === "price" ? client.map(price, inputs) : client.with({ pure: false }).map(thumbnail, inputs),
+  name === "price" ? client.map(price, inputs) : client.map(thumbnail, inputs),
 );
 console.log(JSON.stringify({ seconds: (performance.now() - began) / 1000, results }));

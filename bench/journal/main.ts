@@ -2,7 +2,7 @@
  * Measures the overhead of a scheduler's journal, and the time of a restart from it, with real processes over
  * mutual TLS. `docs/performance.md` describes the method.
  *
- * `deno task bench journal [--clusters N] [--tasks N] [--folder DIR] [--no-write]`
+ * `deno task bench journal [--clusters N] [--tasks N] [--folder DIR] [--write]`
  */
 
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { wholeNumber } from "../../cli/flags/flags.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { makeCertificates } from "../clusters.ts";
-import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 import { overheadTable } from "./overhead.ts";
 import { restartTable } from "./restart.ts";
 
@@ -30,7 +30,7 @@ async function main(): Promise<void> {
     clusters: { type: "string", value: "N", help: "Pairs of clusters for the overhead; 0 skips it [4]" },
     tasks: { type: "string", value: "N", help: "Tasks of the larger restart; 0 skips both [1000000]" },
     folder: { type: "string", value: "DIR", help: "Folder on the disk to measure [the current folder]" },
-    "no-write": { type: "boolean", help: "Only print the tables; leave docs/performance.md as it is" },
+    write: WRITE_FLAG,
   });
   const pairs = wholeNumber("clusters", text["clusters"] ?? "4", 0, 100);
   const tasks = wholeNumber("tasks", text["tasks"] ?? "1000000", 0, 10_000_000);
@@ -48,15 +48,10 @@ async function main(): Promise<void> {
     parts.push(part);
     printLine(`${part}\n`);
   };
-  report(
-    `${await machine()}; ${today()}. Pairs of clusters: ${pairs}; load before: ` +
-      `${Deno.loadavg()[0]?.toFixed(2)}. A sync of the disk took ${(await syncTime(folder)).toFixed(2)} ms.`,
-  );
+  report(`Pairs of clusters: ${pairs}. A sync of the disk took ${(await syncTime(folder)).toFixed(2)} ms.`);
   if (pairs > 0) report(await overheadTable(certificates, folder, pairs));
   if (tasks > 0) report(await restartTable(certificates, folder, [Math.ceil(tasks / 10), tasks]));
-  if (pairs > 0 && tasks > 0 && on["no-write"] !== true) {
-    await replaceSection(PAGE, "journal", parts.join("\n\n"));
-  }
+  if (on["write"] === true) await writeSection("journal", parts.join("\n\n"));
 }
 
 if (import.meta.main) await main();

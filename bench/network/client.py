@@ -53,9 +53,9 @@ async def main():
     async def as_they_end():
         return [value async for _, value in as_completed(noises(200, 20_000), with_results=True)]
 
-    await client.gather(client.map(inc, distinct(4)))
-    assert await timed("task", lambda: client.submit(inc, random.random())) >= 1
-    assert min(await timed("tasks", lambda: client.gather(client.map(inc, distinct(1000))))) >= 1
+    await client.gather(client.map(inc, distinct(4), pure=False))
+    assert await timed("task", lambda: client.submit(inc, random.random(), pure=False)) >= 1
+    assert min(await timed("tasks", lambda: client.gather(client.map(inc, distinct(1000), pure=False)))) >= 1
     assert len(await timed("result", lambda: noises(1, 20_000)[0])) == 20_000
     assert {len(value) for value in await timed("results", as_they_end)} == {20_000}
     assert len(await timed("large result", lambda: noises(1, 30_000_000)[0])) == 30_000_000
@@ -69,7 +69,7 @@ async def main():
     queue = await Queue()
     for name in "puts", "puts again":
         await timed(name, lambda: asyncio.gather(*[queue.put(x) for x in distinct(100)]))
-    counter = await client.submit(Counter, actor=True)
+    counter = await client.submit(Counter, actor=True, pure=False)
     await counter.add()
     assert 101 in await timed("calls", lambda: asyncio.gather(*[counter.add() for _ in range(100)]))
     await client.close()

@@ -33,7 +33,7 @@ const inc = (x: number) => x + 1;
 
 await using client = await timed("connect", () => connectByArguments(2));
 const noises = (count: number, nbytes: number) =>
-  client.with({ pure: false }).map(noise, Array.from({ length: count }, () => nbytes));
+  client.map(noise, Array.from({ length: count }, () => nbytes));
 const areAll = (values: readonly Uint8Array[], nbytes: number) =>
   values.every((one) => one.length === nbytes);
 

@@ -21,11 +21,11 @@ async def connect():
 
 
 async def one(x):
-    return await client.submit(increment, x)
+    return await client.submit(increment, x, pure=False)
 
 
 async def many(xs):
-    return await client.gather(client.map(increment, xs))
+    return await client.gather(client.map(increment, xs, pure=False))
 
 
 loop = asyncio.new_event_loop()

@@ -1,9 +1,8 @@
 /**
  * Compares Tables with Dask DataFrame and with DuckDB alone, on two cores each, and checks that their results
- * are equal. Each measurement follows a run of the same job. Prints a table, and writes it to
- * `docs/performance.md`.
+ * are equal. Each measurement follows a run of the same job.
  *
- * `deno task bench table [--rounds N] [--only JOB,…] [--data FOLDER] [--no-dask] [--no-write]`
+ * `deno task bench table [--rounds N] [--only JOB,…] [--data FOLDER] [--no-dask] [--write]`
  */
 
 import { existsSync } from "node:fs";
@@ -20,7 +19,7 @@ import { printLine } from "../../tools/common/run.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { writeSales } from "../bag/data.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 
 const ROWS = 4_000_000;
 const URL_TEXT = "'https://' || city || '.example/p/' || id || '?q=' || amount";
@@ -28,10 +27,10 @@ const columns = { city: "string", amount: "number" } as const;
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Measured rounds of each job [3]" },
-  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, q1, q3 and url; writes nothing" },
+  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, q1, q3 and url" },
   data: { type: "string", value: "FOLDER", help: "An absolute path at which to keep the data between runs" },
-  dask: { type: "boolean", help: "Measure Dask too; otherwise writes nothing [on]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  dask: { type: "boolean", help: "Measure Dask too [on]" },
+  write: WRITE_FLAG,
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 
@@ -104,16 +103,9 @@ for (const [name, title, table, query] of JOBS) {
   lines.push(`| ${[title, `${medianOf(here).toFixed(2)} s`, ...cells].join(" | ")} |`);
   printLine(lines.at(-1) ?? "");
 }
-if (text["only"] === undefined && theirs !== undefined && on["write"] !== false) {
-  const facts = `${DUCKDB.name} ${DUCKDB.version}. Rows of the sums: ${
-    ROWS.toLocaleString("en")
-  }. Rounds: ${rounds}.`;
-  await replaceSection(
-    PAGE,
-    "table",
-    [`${await describeEnvironment(python)} ${facts}`, "", ...lines].join("\n"),
-  );
-  printLine("\nwritten to docs/performance.md");
+if (on["write"] === true) {
+  const facts = `${DUCKDB.name} ${DUCKDB.version}. Rows of the sums: ${ROWS.toLocaleString("en")}.`;
+  await writeSection("table", [`${facts} Rounds: ${rounds}.`, "", ...lines].join("\n"));
 }
 
 interface Measured {

@@ -30,13 +30,13 @@ async def transfer(client, route, nbytes, seeds):
     source, target = await client.nthreads()
 
     def read_on_target(futures):
-        return client.submit(last_elements, futures, workers=[target])
+        return client.submit(last_elements, futures, workers=[target], pure=False)
 
     if route in ("upload", "scatter"):
         arrays = [make(nbytes, seed) for seed in seeds]
         seconds, futures = await timed(lambda: client.scatter(arrays, [target], hash=route == "scatter"))
         return seconds, await read_on_target(futures)
-    futures = client.map(make, [nbytes] * len(seeds), seeds, workers=[source])
+    futures = client.map(make, [nbytes] * len(seeds), seeds, workers=[source], pure=False)
     await wait(futures)
     if route == "workers":
         return await timed(lambda: read_on_target(futures))

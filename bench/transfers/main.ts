@@ -2,7 +2,7 @@
  * Measures large values over mutual TLS: between workers, to a client and from it. A bare socket, Python's
  * Dask, and this package without and with a memory limit take turns, as real processes.
  *
- * `deno task bench transfers [--route NAME] [--rounds N] [--python PYTHON]`
+ * `deno task bench transfers [--route NAME] [--rounds N] [--python PYTHON] [--write]`
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,7 @@ import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { type Kind, makeCertificates, startCluster } from "../clusters.ts";
-import { describeEnvironment, quantile } from "../report.ts";
+import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
 import { MeasuringProcess } from "../workload_runner.ts";
 import { type Route, ROUTES, type Transfer } from "./requests.ts";
 
@@ -102,10 +102,11 @@ function cells(rates: Record<System, number[]>): string[] {
 }
 
 async function main(): Promise<void> {
-  const { text } = toolFlags(Deno.args, {
+  const { text, on } = toolFlags(Deno.args, {
     route: { type: "string", value: "NAME", help: `One of ${ROUTES.join(", ")} [all]` },
     rounds: { type: "string", value: "N", help: "Measurements for each figure [5]" },
     python: { type: "string", value: "PROGRAM", help: "Python that has distributed" },
+    write: WRITE_FLAG,
   });
   const routes = ROUTES.filter((route) => route === (text["route"] ?? route));
   if (routes.length === 0) throw new RangeError(`--route must be one of ${ROUTES.join(", ")}`);
@@ -114,16 +115,21 @@ async function main(): Promise<void> {
 
   await using stack = new AsyncDisposableStack();
   const systems = await startSystems(stack, python);
-  printLine(`${await describeEnvironment(python)} Rounds: ${rounds}. Rates are in MB/s.\n`);
-  printLine(`| transfer | values | bare socket | Dask | this package | limit ${MEMORY_LIMIT} | speed-up |`);
-  printLine("|---|--:|--:|--:|--:|--:|--:|");
+  const lines = [
+    `Rounds: ${rounds}. Rates are in MB/s.\n`,
+    `| transfer | values | bare socket | Dask | this package | limit ${MEMORY_LIMIT} | speed-up |`,
+    "|---|--:|--:|--:|--:|--:|--:|",
+  ];
+  printLine(lines.join("\n"));
   for (const route of routes) {
     await measure(systems, { route, nbytes: MB, count: TOTAL_MB }, 1); // warms up
     for (const size of VALUE_MB) {
       const rates = await measure(systems, { route, nbytes: size * MB, count: TOTAL_MB / size }, rounds);
-      printLine(`| ${[LABELS[route], `${size} MB`, ...cells(rates)].join(" | ")} |`);
+      lines.push(`| ${[LABELS[route], `${size} MB`, ...cells(rates)].join(" | ")} |`);
+      printLine(lines.at(-1) ?? "");
     }
   }
+  if (on["write"] === true) await writeSection("transfers", lines.join("\n"));
 }
 
 if (import.meta.main) await main();
