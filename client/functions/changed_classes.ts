@@ -2,8 +2,15 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { AnyNode } from "acorn";
-import { identifierOf, keyOf, type MaybeNode, membersOf } from "../../analysis/functions/ast_helpers.ts";
+import {
+  identifierOf,
+  keyOf,
+  type MaybeNode,
+  membersOf,
+  nodesIn,
+} from "../../analysis/functions/ast_helpers.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { writesOf } from "../../analysis/functions/assignment_targets.ts";
 
 /** Returns the name of a method or accessor that is not the one in `source`, the text of the class. */
 export function findReplacedMethod(type: object, source: string): string | undefined {
@@ -27,6 +34,29 @@ export function findChangedField(type: object, source: string): string | undefin
   let initial = initialValues.get(type);
   if (initial === undefined) initialValues.set(type, initial = constantFieldsOf(source));
   return initial.entries().find(([name, value]) => !isDeepStrictEqual(Reflect.get(type, name), value))?.[0];
+}
+
+const initialSettings = new WeakMap<object, readonly (readonly [string, unknown])[]>();
+
+/**
+ * Whether the program has changed a setting of a class: a static field with a primitive constant, to which
+ * the class itself never assigns. Counters and caches change in each copy of a class, and are no settings.
+ */
+export function hasChangedSetting(type: object): boolean { // hot: per task
+  let settings = initialSettings.get(type);
+  if (settings === undefined) {
+    initialSettings.set(type, settings = settingsOf(Function.prototype.toString.call(type)));
+  }
+  return settings.some(([name, value]) => !Object.is(Reflect.get(type, name), value));
+}
+
+function settingsOf(source: string): (readonly [string, unknown])[] {
+  const parsed = parseFunction(source);
+  const writes = parsed === undefined ? [] : nodesIn(parsed.node).flatMap(writesOf);
+  const assigned = writes.flatMap(({ target }) => target.type === "MemberExpression" ? keyOf(target) : []);
+  return [...constantFieldsOf(source)].filter(([name, value]) =>
+    Object(value) !== value && !assigned.includes(name)
+  );
 }
 
 /** Returns the values of the public static fields that are constants once the class is defined. */

@@ -13,7 +13,7 @@ import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { Later } from "./program/call_sites.ts";
-import { findChangedField } from "./changed_classes.ts";
+import { hasChangedSetting } from "./changed_classes.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { type ExportSearch, findExport } from "./exported_functions.ts";
 import { FunctionSourceError, refuse } from "./function_refusals.ts";
@@ -160,11 +160,11 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
 
 /**
  * Whether the static fields of a class are read like variables, because the program may have changed them.
- * A registered class goes with every task, which that would slow down, so it needs evidence of a change.
+ * A registered class goes with every task, which that would slow down, so it needs a changed setting.
  */
 function readsStatics(type: AnyFunction, capture: Capture): boolean {
   if (classWithPrototype(type.prototype) !== undefined) {
-    return capture.isOfClasses && findChangedField(type, textOf(type)) !== undefined;
+    return capture.isOfClasses && hasChangedSetting(type);
   }
   return capture.isAutomatic && hasProperties(type) && scopesNeed() === undefined;
 }

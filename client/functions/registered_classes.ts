@@ -19,7 +19,7 @@ import {
   type Codec,
 } from "../../protocol/values/clone/value_types.ts";
 import { callingFiles } from "./program/call_sites.ts";
-import { findChangedField } from "./changed_classes.ts";
+import { hasChangedSetting } from "./changed_classes.ts";
 import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
@@ -27,7 +27,7 @@ import { sendClassesBy } from "./function_source.ts";
 import { hiddenStateOf } from "./hidden_state.ts";
 import { isSubstituted, noteErrorClass } from "./known_bodies.ts";
 import { withoutAdvice } from "./refusal_advice.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+import type { AnyFunction } from "./source_body.ts";
 
 /** Options of {@linkcode registerClass}. */
 export interface RegisterClassOptions<C extends abstract new (...args: never[]) => object, Data> {
@@ -122,18 +122,14 @@ function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): 
 let field: { readonly bytes: Uint8Array; readonly hasValues: boolean } | undefined;
 
 function currentField(): Uint8Array { // hot: per task
-  if (field?.hasValues === false && !registered.values().some(hasChangedField)) return field.bytes;
+  const isChanged = registered.values().some(([type]) => hasChangedSetting(type as AnyFunction));
+  if (field?.hasValues === false && !isChanged) return field.bytes;
   const { bodyOf, hasValues } = serialized([...registered]);
   const bytes = encodeMsgpack(
     Array.from(registered, ([name, functions]) => [name, ...functions.map(bodyOf)]),
   );
   if (field === undefined || Buffer.compare(field.bytes, bytes) !== 0) field = { bytes, hasValues };
   return field.bytes;
-}
-
-function hasChangedField(functions: readonly AnyFunction[]): boolean { // hot: per task
-  const type = functions[0] as AnyFunction;
-  return findChangedField(type, textOf(type)) !== undefined;
 }
 
 function serialized(

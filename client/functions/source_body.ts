@@ -249,7 +249,7 @@ function isSloppy(fn: AnyFunction): boolean {
 export function findChange(fn: AnyFunction, asClass: keyof typeof CLASS_WRAPPERS): string | undefined {
   const method = findReplacedMethod(fn, textOf(fn));
   if (method !== undefined) return `method "${method}"`;
-  // A task that submits others must pass a registered class on as it has got it.
+  // A registered class is sent with every task, so a mere counter of its instances would fail them all.
   const isRegistered = asClass === "itself" && classWithPrototype(fn.prototype) !== undefined;
   const field = asClass === "bare" || isRegistered ? undefined : findChangedField(fn, textOf(fn));
   return field && `static field "${field}"`;

@@ -186,29 +186,31 @@ Deno.test("A class is refused if its source lacks a change that the program has 
   assertThrows(() => client.submit(() => new Captured().get()), FunctionSourceError, 'method "get"');
 });
 
-Deno.test("A registered class has the current values of its static fields", async () => {
+Deno.test("A registered class has its current settings, and may count and list its instances", async () => {
   using folder = new Folder();
   const main = folder.file(
     "main.ts",
     `import { Client, registerClass } from "${import.meta.resolve("../../mod.ts")}";
-    class Ticket { static count = 0; id = ++Ticket.count; }
+    class Ticket {
+      static count = 0;
+      static all = new Map();
+      constructor(id = Ticket.count + 1) { Ticket.count++; Ticket.all.set(this.id = id, this); }
+    }
     class Tax { static rate = 1; net = 2; get due() { return this.net * Tax.rate; } }
-    registerClass(Ticket);
+    registerClass(Ticket, { encode: ({ id }) => id, decode: (id, Ticket) => new Ticket(id) });
     registerClass(Tax);
     await using client = await Client.connect();
     for (const rate of [1, 5, 1]) {
       Tax.rate = rate;
       console.log(await client.submit((tax) => tax.due, new Tax()).result());
     }
-    console.log(await client.submit((ticket) => ticket.id, new Ticket()).result());
-    const issued = client.submit((ticket) => new ticket.constructor().id, new Ticket());
-    console.log((await issued.exception()).message.split(".")[0]);`,
+    console.log(await client.submit((ticket) => ticket.id, new Ticket()).result());`,
   );
   const config = fileURLToPath(new URL("../../deno.json", import.meta.url));
   const { stdout, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "--no-lock", "--config", config, "--allow-net", "--allow-read", main],
   });
-  assertEquals(stdout, `2\n10\n2\n1\nThe task changed a static field of "Ticket"\n`, stderr);
+  assertEquals(stdout, "2\n10\n2\n1\n", stderr);
 });
 
 Deno.test(
