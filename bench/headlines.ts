@@ -22,7 +22,7 @@ function ofRow(title: string, section: string, row: string, dask: string, ours =
 }
 
 const HEADLINES: readonly Headline[] = [
-  ofPeers("10,000 trivial tasks", RATE),
+  ofPeers("10,000 trivial tasks on a warm cluster", RATE),
   ofPeers("One task, median latency", LATENCY),
   ofRow("Bag: sums by key of 4 million rows of NDJSON", "bag", "`reduceBy`, NDJSON", "Dask Bag"),
   ofRow("Table: TPC-H query 3, scale 1", "table", "TPC-H Q3", "Dask DataFrame", "Table"),

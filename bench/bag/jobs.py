@@ -1,6 +1,6 @@
 """Runs a job of `jobs.ts` on another system, and prints its seconds and totals as JSON.
 
-`jobs.py ADDRESS CA CERT KEY SYSTEM JOB WARM_UP_STEM STEM`, where SYSTEM is bag, dataframe or duckdb.
+`jobs.py ADDRESS CA CERT KEY SYSTEM JOB WARM_UP_STEM STEM`, where SYSTEM is bag or duckdb.
 `jobs.py parquet STEM` converts the CSV file to Parquet.
 """
 
@@ -26,27 +26,15 @@ def on_bag(job, stem):
     return rows.foldby(city, lambda total, row: total + row["amount"], 0, add, 0).compute()
 
 
-def on_dataframe(job, stem):
-    import dask.dataframe
-
-    columns = ["city", "amount"]
-    if job == "csv":
-        frame = dask.dataframe.read_csv(f"{stem}.csv", usecols=columns, blocksize=BLOCK_SIZE)
-    else:
-        frame = dask.dataframe.read_parquet(f"{stem}.parquet", columns=columns, split_row_groups=4)
-    return list(frame.groupby("city").amount.sum().compute().items())
-
-
 def on_duckdb(job, stem):
     import duckdb
 
     with duckdb.connect(config={"threads": 2}) as db:
-        sales = f"'{stem}.{job if job in ('csv', 'parquet') else 'ndjson'}'"
-        query = f"select city, sum(amount) from {sales} group by city"
+        sales = f"'{stem}.ndjson'"
         if job == "groupBy":  # collects the whole rows of each group, like the Bags
             groups = f"select city, list(sale) as rows from {sales} sale group by city"
             query = f"select city, list_sum([row.amount for row in rows]) from ({groups})"
-        if job == "join":
+        else:
             cities = "select 'city-' || i as city, 'region-' || i % 20 as region from range(1000) t(i)"
             query = f"select region, sum(amount) from {sales} join ({cities}) using (city) group by region"
         return db.sql(query).fetchall()
@@ -73,7 +61,7 @@ def main(args):
 
     security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)
     with Client(address, security=security):
-        measure(on_bag if system == "bag" else on_dataframe, *rest)
+        measure(on_bag, *rest)
 
 
 if __name__ == "__main__":

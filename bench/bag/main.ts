@@ -1,5 +1,5 @@
 /**
- * Compares Bags with Dask Bag, Dask DataFrame and DuckDB, on two cores each, and checks that their results
+ * Compares Bags with Dask Bag and DuckDB, on two cores each, and checks that their results
  * are equal. Each measurement follows a run on a file of 5 % of the size. Then runs the comparisons of
  * `pipelines.ts`.
  *
@@ -20,15 +20,18 @@ import { writeSales } from "./data.ts";
 import { JOBS, type Totals } from "./jobs.ts";
 import { PIPELINES } from "./pipelines.ts";
 
-const PEERS = ["bag", "dataframe", "duckdb"] as const;
+const PEERS = ["bag", "duckdb"] as const;
 
-/** Each job with its description, its file's extension, and the systems that it is compared with. */
+/**
+ * Each job with its description, its file's extension, and the systems that it is compared with. The Tables'
+ * benchmark has the sums by key of DuckDB and of Dask DataFrame.
+ */
 const TABLE = [
-  ["ndjson", "`reduceBy`, NDJSON", "ndjson", ["bag", "duckdb"]],
-  ["csv", "`reduceBy`, 2 of 5 columns of CSV", "csv", ["dataframe", "duckdb"]],
+  ["ndjson", "`reduceBy`, NDJSON", "ndjson", ["bag"]],
+  ["csv", "`reduceBy`, 2 of 5 columns of CSV", "csv", []],
   ["groupBy", "`groupBy`, NDJSON", "ndjson", ["bag", "duckdb"]],
   ["join", "`join` with 1,000 rows, NDJSON", "ndjson", ["bag", "duckdb"]],
-  ["parquet", "`reduceBy`, 2 of 5 columns of Parquet", "parquet", ["dataframe", "duckdb"]],
+  ["parquet", "`reduceBy`, 2 of 5 columns of Parquet", "parquet", []],
 ] as const;
 
 /** A system does not repeat a job once its rounds have taken this long. */
@@ -88,10 +91,11 @@ async function repeated(measure: () => Promise<Measured>): Promise<Measured> {
   }
 }
 
-const lines = ["| job | this package | Dask Bag | Dask DataFrame | DuckDB |", "|---|--:|--:|--:|--:|"];
+const lines = ["| job | this package | Dask Bag | DuckDB |", "|---|--:|--:|--:|"];
 for (const [job, title, extension, peers] of TABLE) {
   if (text["only"] !== undefined && text["only"] !== job) continue;
   const here = await repeated(() => onOurs(job));
+  if (peers.length === 0) assertEquals(new Map(here.totals), new Map(await JOBS.ndjson(client, large)), job);
   const megabytes = Math.round((await Deno.stat(`${large}.${extension}`)).size / 1e6);
   const cells = [`${title}, ${megabytes} MB`, `${here.seconds.toFixed(2)} s`];
   for (const peer of PEERS) {
@@ -108,7 +112,7 @@ for (const [job, title, extension, peers] of TABLE) {
   printLine(lines.at(-1) ?? "");
 }
 
-const pipelines = ["| job | time | baseline | its time | ratio |", "|---|--:|---|--:|--:|"];
+const pipelines = ["| job | time | baseline | ratio |", "|---|--:|---|--:|"];
 for (const [job, compare] of Object.entries(PIPELINES)) {
   if (text["only"] !== undefined && text["only"] !== job) continue;
   pipelines.push(await compare({ client, small, large, rows, rounds }));

@@ -114,7 +114,5 @@ async function alternated(
 }
 
 function rowOf(job: string, baseline: string, [here = NaN, there = NaN]: readonly number[]): string {
-  return `| ${job} | ${here.toFixed(2)} s | ${baseline} | ${there.toFixed(2)} s | ${
-    (here / there).toFixed(2)
-  } |`;
+  return `| ${job} | ${here.toFixed(2)} s | ${baseline} | ${(here / there).toFixed(2)} |`;
 }
