@@ -67,7 +67,7 @@ Deno.test("Queue.put of a Future has no default timeout while it waits for space
   for (const isPython of [false, true]) {
     const ask = (_: unknown, { timeout, arrival }: RawMessage) => void asked.push([timeout, arrival]);
     const host = {
-      scheduler: { ask, isPython, address: cluster.client.schedulerAddress },
+      scheduler: { ask, holdRequests() {}, isPython, address: cluster.client.schedulerAddress },
       platform: systemPlatform,
     };
     await new Queue(host as unknown as SharedHost, "q").put(future);

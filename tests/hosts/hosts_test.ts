@@ -272,10 +272,12 @@ Deno.test("A cluster of hosts with private disks", { ignore: !HAS_NAMESPACES }, 
         while (!await Deno.stat("${disk}/shared/go").catch(() => false)) await new Promise((done) => setTimeout(done, 10));
         return row;
       };
+      client.waitForWorkers(3).then(() => console.error("RUNNING"));
       await ${job("count()")};`,
     );
     await workers[0]?.line(/WAITING/);
     await startWorker(b, "--name c");
+    await program.line(/RUNNING/); // until then, the worker gets no task, and is not checked
     Deno.writeTextFileSync(`${disk}/shared/go`, "");
     const [outcome] = await finish(program);
     assert(/^NOT_SHARED: .*exists for worker "c", but not for worker "a"/.test(outcome), outcome);
