@@ -84,7 +84,7 @@ function roundedUp(rows: number, unit: number): number {
 function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
   const slice = taskFunction("slice", { name: "slice", shared: undefined, options: MOVING });
   const pick = piecePicker("slice");
-  /** A task that selects one piece may copy all of them, so many pieces are split in several passes. */
+  /** Splits recursively, because a task that selects one slice may copy all slices of its input. */
   const cutAt = (pieces: readonly LaterPiece[], cuts: readonly number[], digest?: string): LaterPiece[][] => {
     if (cuts.length === 0 && digest === undefined) return [[...pieces]];
     const bounds = boundsOf(0, cuts.length + 1, Math.min(cuts.length + 1, BRANCHES_MAX));

@@ -1,7 +1,6 @@
 /**
  * Compares whole clusters of Python's Dask and of this package. Each has one scheduler and two
- * single-threaded workers, as real processes, and they alternate in running the same programs. Prints a
- * table, and writes it to `docs/performance.md`.
+ * single-threaded workers, as real processes, and they alternate in running the same programs.
  *
  * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--write]`. Without `--python`, an
  * environment with `distributed` is created in the user's cache.

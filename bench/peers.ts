@@ -1,9 +1,8 @@
 /**
  * Compares the latency of single tasks and the throughput of small tasks with other systems: Python's Dask,
  * Ray, HyperQueue, BullMQ with Redis, and an in-process thread pool (piscina) as the upper bound for one
- * machine. Each has two single-threaded workers.
- * Missing systems are installed: Redis with `apt-get`, the others into the user's cache. BullMQ is left out
- * if Redis is unavailable.
+ * machine. Each has two single-threaded workers. Missing systems are installed: Redis with `apt-get`, the
+ * others into the user's cache. BullMQ is left out if Redis is unavailable.
  *
  * `deno task bench peers [--rounds N] [--only TEXT] [--write]`
  */
