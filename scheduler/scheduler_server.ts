@@ -261,6 +261,7 @@ export class SchedulerServer {
       verifiesContact,
       id: this.id,
       clientTtl: settings.clientTtl,
+      journaledClientTtl: settings.journaledClientTtl,
       address: () => this.#listener?.contactAddress ?? "" as Address,
       workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
       onWorkerStream: (address, name) => joining.workerRegistered(address, name),

@@ -44,6 +44,8 @@ export interface Registration {
   readonly task?: Key | undefined;
   /** Milliseconds for which the client tries to reconnect if the connection breaks. */
   readonly reconnectMs: number;
+  /** In a first registration: replaces `reconnectMs` if the scheduler has a journal. */
+  readonly journalReconnectMs?: number;
   /** The ticket from the first registration, if that registration can be resumed. */
   readonly ticket?: Ticket | undefined;
 }
@@ -81,7 +83,7 @@ export interface FirstConnection extends RegisteredConnection {
  */
 export function firstAttempt(
   search: Pick<SchedulerSearch, "reach" | "signal">,
-  { name, ...who }: Pick<Registration, "name" | "task" | "reconnectMs">,
+  { name, ...who }: Pick<Registration, "name" | "task" | "reconnectMs" | "journalReconnectMs">,
   { clock, ids }: { readonly clock: Pick<Clock, "now">; readonly ids: Ids },
 ): { readonly start: () => Promise<FirstConnection>; readonly hasReached: () => boolean } {
   let hasReached = false;
@@ -110,7 +112,7 @@ export function firstAttempt(
  */
 export async function register(
   comm: Comm,
-  { name, client, task, reconnectMs, ticket }: Registration,
+  { name, client, task, reconnectMs, journalReconnectMs, ticket }: Registration,
   signal: AbortSignal | undefined,
 ): Promise<RegisteredConnection> {
   const refused = (why: string, options?: ErrorOptions) =>
@@ -122,6 +124,7 @@ export async function register(
     versions: { host: {}, packages: {} },
     // Send the following fields only to this package's scheduler, because Dask's refuses unknown fields.
     ...isOurs && reconnectMs > 0 && { reconnect: reconnectMs / 1000 },
+    ...isOurs && journalReconnectMs !== undefined && { journal_reconnect: journalReconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
     ...isOurs && task !== undefined && { task },
     ...isOurs && jobName !== undefined && { job_name: jobName },

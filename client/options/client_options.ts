@@ -27,7 +27,8 @@ export interface ClientOptions extends WaitOptions {
   /**
    * How long to try reconnecting if the connection to the scheduler breaks: milliseconds, or a string such as
    * `"2m"`; 0 disables reconnecting. Futures stay valid and pending waits continue, unless the scheduler was
-   * restarted without a journal. The scheduler has its own limit, `distributed.scheduler.client-ttl`.
+   * restarted without a journal. The scheduler keeps the session for at most
+   * `distributed.scheduler.client-ttl`; with a journal, that limit applies only if it is set.
    * Default: `distributed.client.reconnect`: `"30s"`, or five minutes if the scheduler has a journal.
    */
   reconnect?: number | string;

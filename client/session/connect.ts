@@ -76,6 +76,8 @@ export async function connectAndRegister(
   }
   const reconnect = options.reconnect ?? config.milliseconds(RECONNECT) ?? 0;
   const reconnectMs = timeoutMs(reconnect);
+  const isDefault = options.reconnect === undefined && !config.isGiven(RECONNECT);
+  const journalReconnectMs = isDefault ? JOURNAL_WAIT_MS : reconnectMs;
   // Warm up TLS in the background, while certificates are read and the connection is opened. A client inside
   // a task skips this, because it uses the TLS state of its worker.
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
@@ -96,7 +98,11 @@ export async function connectAndRegister(
     platform,
     logger,
   });
-  const { start, hasReached } = firstAttempt(search, { name, task, reconnectMs }, platform);
+  const { start, hasReached } = firstAttempt(
+    search,
+    { name, task, reconnectMs, journalReconnectMs },
+    platform,
+  );
   const first = await startWithRetries(start, {
     clock: platform.clock,
     logger,
@@ -104,10 +110,7 @@ export async function connectAndRegister(
     hasReached,
   });
   const ticket = ticketOf(first.start);
-  const isDefault = options.reconnect === undefined && !config.isGiven(RECONNECT);
-  let waitMs = reconnectMs;
-  if (ticket?.isJournaled !== true && task !== undefined) waitMs = 0;
-  else if (ticket?.isJournaled === true && isDefault) waitMs = JOURNAL_WAIT_MS;
+  const waitMs = ticket?.isJournaled === true ? journalReconnectMs : task === undefined ? reconnectMs : 0;
   const registration = { name, client: first.client, task, reconnectMs: waitMs, ticket };
   const limits = { heartbeatMs, largeBytes, collectsGarbage };
   const settings = { registration, commOptions, hasHeartbeatThread, ...limits, isDirect, config, platform };

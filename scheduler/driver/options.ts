@@ -164,8 +164,10 @@ export interface SchedulerSettings {
   readonly limits: FullConnectionLimits;
   /** Whether to check that workers are reachable at their contact address. */
   readonly verifiesContact: boolean;
-  /** Seconds that a disconnected client has to reconnect. */
+  /** Maximum seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;
+  /** The same for a program whose session is in the journal. */
+  readonly journaledClientTtl: number;
   /** Settings for workers that join by token. */
   readonly join: JoinSettings;
   /** Options of the state machine. */
@@ -196,6 +198,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
     place: listenEndpoint({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
     limits,
     clientTtl,
+    journaledClientTtl: config.isGiven(CLIENT_TTL) ? clientTtl : Infinity,
     contactAddress: options.contactAddress ?? config.text(`${SCHEDULER}.contact-address`),
     blockedHandlers: blockedHandlers(config, `${SCHEDULER}.blocked-handlers`),
     verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,

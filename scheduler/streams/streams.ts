@@ -58,8 +58,10 @@ export interface StreamsHost extends InboxHost {
   readonly verifiesContact: boolean;
   /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
-  /** Seconds that a disconnected client has to reconnect. */
+  /** Maximum seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;
+  /** The same for a program whose session is in the journal. */
+  readonly journaledClientTtl: number;
   /** The scheduler's address. */
   address(): Address;
   /** Plugins for a worker that joins. */
@@ -90,7 +92,7 @@ export class Streams {
 
   /**
    * Registers a client, or resumes its session after a reconnect, and serves its stream until that ends. If
-   * the connection breaks without a graceful close, the client's keys are kept for `clientTtl` seconds.
+   * the connection breaks without a graceful close, the client's keys are kept while it may reconnect.
    */
   async serveClient(request: RegisterClient, comm: Comm): Promise<void> {
     const { client, versions } = request;
@@ -104,7 +106,7 @@ export class Streams {
       graphs.forget(client);
       await departed.removed;
     }
-    const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
+    const seconds = this.#sessionSeconds(request, comm);
     const wouldReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
     const isJournaled = wouldReconnect && this.#survivesRestart(comm) && !isReadOnly(comm);
     // The client of a task needs a session only to outlive a restart of the scheduler, as its task does.
@@ -128,6 +130,18 @@ export class Streams {
       }
       if (isRegistered) await Promise.all([peer.stream.close(), this.#departed.get(client)?.removed]);
     }
+  }
+
+  /** Returns the seconds that a client has to reconnect if its connection breaks. */
+  #sessionSeconds(
+    { reconnect = 0, journal_reconnect = reconnect, task }: RegisterClient,
+    comm: Comm,
+  ): number {
+    // The client of a task or a detached job would wait for ever: it relies on its worker to end it.
+    const isOnWorker = task !== undefined || comm.peerInfo.javascript?.job !== undefined;
+    return this.#survivesRestart(comm) && !isReadOnly(comm) && !isOnWorker
+      ? Math.min(journal_reconnect, this.#host.journaledClientTtl)
+      : Math.min(reconnect, this.#host.clientTtl);
   }
 
   /** Whether the scheduler has a journal, and the peer of `comm` can continue after a restart. */

@@ -59,6 +59,8 @@ export interface RegisterClient {
    * keeps its keys for at most that long. Absent: the client does not reconnect.
    */
   readonly reconnect?: number;
+  /** Not in Dask: replaces `reconnect` if the scheduler has a journal. */
+  readonly journal_reconnect?: number;
   /**
    * Not in Dask: the secret from {@linkcode StreamStart.session}, with which a reconnecting client resumes
    * its session.
@@ -282,6 +284,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
     refuse(message, "client", "a name that the scheduler does not reserve");
   }
   const reconnect = optional(message, "reconnect", isSeconds);
+  const journalReconnect = optional(message, "journal_reconnect", isSeconds);
   const session = optional(message, "session", isName);
   const task = optionalKey(message, "task");
   const jobName = optional(message, "job_name", isName);
@@ -291,6 +294,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
     versions: versionsOf(message),
     reply: false,
     ...reconnect !== undefined && { reconnect },
+    ...journalReconnect !== undefined && { journal_reconnect: journalReconnect },
     ...session !== undefined && { session },
     ...task !== null && { task },
     ...jobName !== undefined && { job_name: jobName },

@@ -173,6 +173,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       versions: VERSIONS,
       reply: always(false),
       reconnect: or(ABSENT, kind(same(0, 1.5, Infinity), ["1", -1, NaN])),
+      journal_reconnect: or(ABSENT, kind(same(0, 1.5, Infinity), ["1", -1, NaN])),
       session: or(ABSENT, NAME),
       task: or(ABSENT, KEY),
       job_name: or(ABSENT, NAME),

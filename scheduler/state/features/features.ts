@@ -36,7 +36,7 @@ export interface FeatureOptions {
    */
   readonly idleTimeout?: number;
   /**
-   * Seconds that a client has to reconnect after a restart. Default: as long as after a broken connection.
+   * Seconds that a client has to reconnect after a restart, unless its session lasts longer. Default: 0.
    */
   readonly restoredClientTtl?: number;
   /** Maximum number of disconnected clients per host that may wait to reconnect. Default: 4096. */

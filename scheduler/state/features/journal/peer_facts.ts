@@ -40,9 +40,9 @@ export function clientFact(cs: ClientState | undefined): ClientFact | null {
 
 /**
  * Restores the clients, as if their connections had just broken. `grace`: seconds that they have to
- * reconnect.
+ * reconnect, unless their sessions last longer.
  */
-export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace: number | undefined): void {
+export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace = 0): void {
   for (const { id: [client], value } of facts.of("client")) {
     const { proof, owner, host, seconds, handled, jobName, ownerName = "" } = value;
     const cs = new ClientState(client, m.now, { proof, owner, host, seconds, isJournaled: true });
@@ -52,7 +52,7 @@ export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace: n
     cs.lastHandled = cs.lastAcknowledged = handled;
     cs.lastComplete = cs.lastDurable = handled;
     m.clients.set(client, cs);
-    m.features.disconnectedClients.disconnect(client, grace);
+    m.features.disconnectedClients.disconnect(client, Math.max(grace, seconds));
   }
 }
 

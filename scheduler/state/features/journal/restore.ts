@@ -21,7 +21,7 @@ const RESTORING = "restoring-journal" as ClientId;
 /**
  * Gives an empty machine a journal, and the state that the journal's facts describe.
  *
- * @param clientTtl Seconds that the clients have to reconnect. Default: those of their sessions.
+ * @param clientTtl Seconds that the clients have to reconnect, unless their sessions last longer.
  * @throws {AssertionError} If the facts contradict each other.
  */
 export function openJournal(
