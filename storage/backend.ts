@@ -56,6 +56,8 @@ export interface WriteOptions {
   readonly followsFolder?: boolean;
   /** The file whose mode and group a local file gets, if it exists. Default: the one that is replaced. */
   readonly like?: string;
+  /** The number of bytes, if it is known, so that a store refuses too many before the upload. */
+  readonly size?: number;
 }
 
 /** The names of what is directly in a folder, hidden or not, in any order. */

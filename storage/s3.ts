@@ -15,15 +15,21 @@ import {
   type FileInfo,
   type S3Options,
   StorageError,
+  type WriteOptions,
 } from "./backend.ts";
 import type { Pattern } from "./pattern.ts";
 import { type RangeServer, readRange, type Reply, retrying, send, TransientError } from "./requests.ts";
 
-/** Size of the parts of an upload. S3 allows 10,000 parts, so an object can have 78 GiB. */
+/** Size of the parts of an upload. */
 const PART_BYTES = 8 * 1024 * 1024;
+/** The number of parts that S3 allows, so an object can have 78 GiB. */
+const PARTS_MAX = 10_000;
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
 /** Codes that ask for a retry, although their status is 400 or 409. */
 const TRANSIENT_CODES = /^(RequestTimeout|Throttl|SlowDown|OperationAborted|BadDigest|IncompleteBody)/;
+/** Codes for expired temporary credentials. Some stores forget those, and answer as for wrong ones. */
+const EXPIRED_CODES = /^(ExpiredToken|TokenRefreshRequired)/;
+const UNKNOWN_CREDENTIAL_CODES = /^(InvalidToken|InvalidAccessKeyId)/;
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
 interface S3Request {
@@ -43,12 +49,19 @@ export class S3 implements Backend, RangeServer {
   readonly #region: string;
   readonly #credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
+  readonly #bytesMax: number;
 
   /**
    * @param variable Reads the environment.
+   * @param partsMax The number of parts that an upload may have.
    * @throws {StorageError} Without `options`, if this process may not find out which store is meant.
    */
-  constructor(options?: S3Options, variable: (name: string) => string | undefined = permittedVariable) {
+  constructor(
+    options?: S3Options,
+    variable: (name: string) => string | undefined = permittedVariable,
+    partsMax: number = PARTS_MAX,
+  ) {
+    this.#bytesMax = partsMax * PART_BYTES;
     this.#endpoint = options?.endpoint ?? ENDPOINT_VARIABLES.map((name) => variable(name)).find(Boolean);
     const isKnown = options !== undefined || this.#endpoint !== undefined ||
       ENDPOINT_VARIABLES.every((name) => runtime.may({ name: "env", variable: name }));
@@ -71,8 +84,14 @@ export class S3 implements Backend, RangeServer {
   async stat(url: string): Promise<FileInfo | undefined> {
     const { key } = parse(url);
     if (key === "" || key.endsWith("/")) return undefined;
-    const reply = await retrying(url, () => this.#send("HEAD", url, {}));
-    if (reply.status !== 200 && reply.status !== 404) throw await this.refusal(reply, url);
+    const reply = await retrying(url, async () => {
+      const reply = await this.#send("HEAD", url, {});
+      if (reply.status === 200 || reply.status === 404) return reply;
+      const refusal = await this.refusal(reply, url);
+      // The reply to HEAD has no body, so only another request can tell whether the credentials have expired.
+      if (this.#isTemporary) await this.#call("GET", url, { headers: { range: "bytes=0-0" } });
+      throw refusal;
+    });
     await reply.discard();
     if (reply.status === 404) return undefined;
     // Google Cloud Storage sends no length for an object that it decompresses.
@@ -131,7 +150,8 @@ export class S3 implements Backend, RangeServer {
     return readRange(this, file, start, end);
   }
 
-  async write(url: string, chunks: Chunks): Promise<void> {
+  async write(url: string, chunks: Chunks, options: WriteOptions = {}): Promise<void> {
+    this.#checkSize(url, options.size ?? 0);
     let uploadId: string | undefined;
     const etags: string[] = [];
     let size = 0;
@@ -142,10 +162,10 @@ export class S3 implements Backend, RangeServer {
           return;
         }
         if (body.length === 0) break;
+        this.#checkSize(url, size += body.length);
         uploadId ??= element((await this.#call("POST", url, { query: { uploads: "" } })).text, "UploadId") ??
           "";
         etags.push(await this.#put(url, body, { partNumber: String(etags.length + 1), uploadId }));
-        size += body.length;
       }
       await this.#complete(url, uploadId ?? "", etags, size);
     } catch (error) {
@@ -192,10 +212,28 @@ export class S3 implements Backend, RangeServer {
       advice =
         " The request was anonymous: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY on the workers, " +
         "and let them read these variables (--allow-env).";
+    } else if (
+      EXPIRED_CODES.test(code ?? "") || this.#isTemporary && UNKNOWN_CREDENTIAL_CODES.test(code ?? "")
+    ) {
+      advice =
+        ` The temporary credentials ${EXPIRED_CODES.test(code ?? "") ? "have" : "may have"} expired. ` +
+        "Export new ones with AWS_SESSION_TOKEN and restart the workers, which can't renew them.";
     }
     return new StorageError(
       `S3 refused a request for ${url}: status ${reply.status}${code ? `, ${code}` : ""}.${advice}`,
       reply.status,
+    );
+  }
+
+  get #isTemporary(): boolean {
+    return this.#credentials?.sessionToken !== undefined;
+  }
+
+  #checkSize(url: string, bytes: number): void {
+    if (bytes <= this.#bytesMax) return;
+    throw new StorageError(
+      `Cannot write ${url}: an object in S3 can have at most ${Math.floor(this.#bytesMax / 2 ** 30)} GiB ` +
+        "with this writer. Write a folder instead of a single file, or use more partitions.",
     );
   }
 

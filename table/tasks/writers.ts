@@ -1,6 +1,6 @@
 /** Writes the rows of a pass as files. DuckDB encodes Parquet, and the Bag's writers encode text. */
 
-import { createReadStream, readdirSync } from "node:fs";
+import { createReadStream, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ColumnValues, Destination, Part, PartFile } from "../../formats/common/format.ts";
 import { folderOf } from "../../formats/hive.ts";
@@ -136,6 +136,7 @@ async function upload(
 ): Promise<PartFile> {
   await new Storage(destination.sink.options).write(stagedUrl(destination, path), createReadStream(local), {
     like,
+    size: statSync(local).size,
   });
   return { path, escaped: 0, needsManifest: false, columns: undefined };
 }
