@@ -422,7 +422,8 @@ export class Bag<out T> implements AsyncIterable<T> {
    * the end they replace the parts of an earlier job. A job that fails leaves those as they were.
    *
    * @param folder With `singleFile`, the path of the file.
-   * @throws {TypeError} If a row can't be written without loss, or the folder has other `part-*` files.
+   * @throws {TypeError} If a row can't be written without loss, or the job would delete `part-*` files that
+   * the option `overwrite` protects.
    */
   async writeNdjson(folder: string, options: WriteTextOptions & JobOptions = {}): Promise<Written> {
     return await this.#write("Bag.writeNdjson", options, (own) => sinkOf("ndjson", folder, own));

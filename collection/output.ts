@@ -7,9 +7,10 @@ import type { Delayed } from "../client/graph/delayed.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";
-import type { ColumnValues, Destination, Part, Sink } from "../formats/common/format.ts";
+import type { Destination, Part, Sink } from "../formats/common/format.ts";
 import { commonColumns, isSameSchema } from "../formats/common/parquet_parts.ts";
 import { quoted } from "../formats/common/reader.ts";
+import { commonFolderTypes } from "../formats/manifest.ts";
 import type { Job } from "./job.ts";
 import { commonTask } from "./task_functions.ts";
 import type { Output } from "./tasks/contract.ts";
@@ -44,7 +45,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
   const destination = await job.runQuietly(begin({ job: crypto.randomUUID(), inputs }));
   const group = { shared: destination, options: IMPURE };
   try {
-    if (destination.owner !== undefined) await job.storage.checkSink(sink, destination.owner);
+    await job.storage.checkSink(sink, destination.owner);
     let parts = (await job.run(writer.parts(destination))).map((output) => job.valueOf(output));
     await job.checkRows();
     if (sink.options.singleFile) {
@@ -61,7 +62,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
       commonTask("commitOutput", { name: "replaceOutput", ...group })({
         parts: files.map(({ path }) => path),
         escaped: files.filter(({ escaped }) => escaped > 0).map(({ path }) => path),
-        folderTypes: folderTypesOf(parts),
+        folderTypes: commonFolderTypes(parts.flatMap(({ folderTypes }) => folderTypes)),
         needsManifest: files.some(({ needsManifest }) => needsManifest),
       }),
     );
@@ -107,14 +108,6 @@ async function unifyTypes(job: Job, destination: Destination, parts: readonly Pa
   const shared = { destination, columns: common };
   const retype = commonTask("retypeOutput", { name: "unifyTypes", shared, options: IMPURE });
   await job.run(others.map(({ path }) => retype(path)));
-}
-
-function folderTypesOf(parts: readonly Part[]): Record<string, keyof ColumnValues> {
-  const types = new Map<string, keyof ColumnValues>();
-  for (const [name, type] of parts.flatMap(({ folderTypes }) => folderTypes)) {
-    types.set(name, (types.get(name) ?? type) === type ? type : "string");
-  }
-  return Object.fromEntries(types);
 }
 
 function reportEscapes({ path, options }: Sink, count: number): void {

@@ -10,17 +10,28 @@ import { BadFileError } from "./common/reader.ts";
 /** The name of a folder's manifest. That of a single file is `.NAME` followed by this. */
 export const MANIFEST = ".dask-manifest";
 
-/** The output of one job. Paths are relative to the manifest's folder, with slashes. */
+/** What an output holds. Paths are relative to the manifest's folder, with slashes. */
 export interface Manifest {
-  /** The id of the job. */
+  /** The id of the job that wrote to it last. */
   readonly job: string;
   /** False while the job replaces files, and after it has failed to. */
   readonly isComplete: boolean;
   readonly parts: readonly string[];
+  /** If it is incomplete: the parts that the job does not touch. Release 0.3 did not write this. */
+  readonly kept?: readonly string[];
   /** The CSV files in which formulas are escaped. */
   readonly escaped: readonly string[];
   /** The types of the columns that are stored in the names of folders. */
   readonly folderTypes?: Readonly<Record<string, keyof ColumnValues>>;
+}
+
+/** Returns one type for each column of `folderTypes`: `"string"` if its values differ in that. */
+export function commonFolderTypes(
+  all: readonly (readonly [name: string, type: keyof ColumnValues])[],
+): Record<string, keyof ColumnValues> {
+  const types = new Map<string, keyof ColumnValues>();
+  for (const [name, type] of all) types.set(name, (types.get(name) ?? type) === type ? type : "string");
+  return Object.fromEntries(types);
 }
 
 /** Divides a path or URL into its folder, with the final separator, and its name. */

@@ -82,7 +82,7 @@ const READ = {
   includePath: either(BOOLEAN, text(1, 1000)),
 };
 const READ_TEXT = { ...READ, encoding: ENCODING, maxRecordSize: whole(1, 128 * 1024 * 1024) };
-const WRITE = { s3: RECORD, overwrite: BOOLEAN, singleFile: BOOLEAN };
+const WRITE = { s3: RECORD, overwrite: either(BOOLEAN, oneOf("partitions")), singleFile: BOOLEAN };
 const WRITE_TEXT = { ...WRITE, compression: oneOf("gzip", "zstd") };
 const partitionBy = listOf("column names", PARTITION_NAME, 1, 100);
 
@@ -169,6 +169,9 @@ export function sinkOf<F extends keyof SinkOptions>(
   const own = structuredClone(options ?? {}) as Sink["options"];
   if (own.singleFile === true && (own.partitionBy !== undefined || /[/\\]$/.test(folder))) {
     throw wrongArgument(`${what}: the option "singleFile" needs the path of a file, and no "partitionBy"`);
+  }
+  if (own.overwrite === "partitions" && own.partitionBy === undefined) {
+    throw wrongArgument(`${what}: { overwrite: "partitions" } needs "partitionBy"`);
   }
   return { format, path: absoluteUrl(folder), isRelative: isRelativePath(folder), options: own };
 }

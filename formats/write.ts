@@ -28,8 +28,8 @@ const HELD_BYTES = 64 * 1024 * 1024;
 type Rows = AsyncIterable<readonly unknown[]> | Iterable<readonly unknown[]>;
 
 /** Returns where a file of the output is until the job's end. Staged names match nobody's globs. */
-export function stagedUrl({ sink, staging }: Destination, path: string): string {
-  return staging === undefined ? joinUrl(sink.path, path) : joinUrl(staging, `${path}.staged`);
+export function stagedUrl({ staging }: Destination, path: string): string {
+  return joinUrl(staging, `${path}.staged`);
 }
 
 /**
@@ -56,9 +56,15 @@ export function writePart(destination: Destination, index: number, batches: Rows
 }
 
 /** Returns the name of a file of the partition at `index`. `round` counts its files in one folder. */
-export function partName({ format, options: { compression } }: Sink, index: number, round: number): string {
-  const suffix = `.${format === "text" ? "txt" : format}${compression ? SUFFIXES[compression] : ""}`;
+export function partName(sink: Sink, index: number, round: number): string {
+  const { compression } = sink.options;
+  const suffix = extensionOf(sink) + (compression ? SUFFIXES[compression] : "");
   return `part-${String(index).padStart(5, "0")}${round > 0 ? `-${round}` : ""}${suffix}`;
+}
+
+/** Returns the extension of a format's parts, such as `.csv`, without that of a compression. */
+export function extensionOf({ format }: Sink): string {
+  return `.${format === "text" ? "txt" : format}`;
 }
 
 /** Like {@linkcode writePart}, for all rows of a `singleFile` output. There is a file even without rows. */

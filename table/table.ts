@@ -344,7 +344,8 @@ export class Table implements AsyncIterable<Row> {
    * they replace the parts of an earlier job. A job that fails leaves those as they were.
    *
    * @param folder With `singleFile`, the path of the file.
-   * @throws {TypeError} If a column can't be written without loss, or the folder has other `part-*` files.
+   * @throws {TypeError} If a column can't be written without loss, or the job would delete `part-*` files
+   * that the option `overwrite` protects.
    */
   writeParquet(folder: string, options: WriteOptions & JobOptions = {}): Promise<Written> {
     return this.#write("writeParquet", "parquet", folder, options);

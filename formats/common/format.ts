@@ -118,8 +118,12 @@ export interface ReadParquetOptions<C extends ParquetColumns = ParquetColumns> e
 
 /** Options of all writers. */
 export interface WriteOptions extends StorageOptions {
-  /** Whether to replace `part-*` files that no Bag has listed in the folder. Default: false. */
-  readonly overwrite?: boolean | undefined;
+  /**
+   * What the job may delete. `true`: all `part-*` files of the folder. `"partitions"`: those in the folders
+   * of `partitionBy` for which it has rows; the others stay. Default: false, so it replaces an earlier job's
+   * output, but fails rather than delete another format, another partition, or another program's parts.
+   */
+  readonly overwrite?: boolean | "partitions" | undefined;
   /** Whether to write one file at the given path, instead of a folder of parts. Default: false. */
   readonly singleFile?: boolean | undefined;
   /** Columns whose values name folders, as in `year=2024/`. Not for `writeText`. Default: none. */
@@ -226,12 +230,12 @@ export interface Sink {
 /** Where the tasks of one job write. */
 export interface Destination {
   readonly sink: Sink;
-  /** The file that names the job which began last, if there is one. */
-  readonly owner?: string;
+  /** The file that names the job which began last. */
+  readonly owner: string;
   /** The id of the job. */
   readonly job: string;
-  /** The folder that holds the files until the job's end; undefined if they are written in place. */
-  readonly staging: string | undefined;
+  /** The folder that holds the files until the job's end. */
+  readonly staging: string;
 }
 
 /** A file that a task has written. */

@@ -123,7 +123,7 @@ Deno.test("Writers", async (t) => {
       'no row has the property "B"',
     );
     await assertRejects(
-      () => rows.writeCsv(out, { partitionBy: ["c"] }),
+      () => rows.writeCsv(out, { partitionBy: ["c"], overwrite: true }),
       TypeError,
       'no row has the property "c"',
     );
@@ -160,7 +160,9 @@ Deno.test("Writers", async (t) => {
     }];
     await from(client, rows).writeParquet(out, { partitionBy: ["n", "code", "day"] });
     assertEquals(await readParquet(client, out).toArray(), rows);
-    await readCsv(client, folder.file("years.csv", "country,2024,2023\nPeru,2,1\n")).writeCsv(out);
+    await readCsv(client, folder.file("years.csv", "country,2024,2023\nPeru,2,1\n")).writeCsv(out, {
+      overwrite: true,
+    });
     assertEquals(filesIn(out), [".dask-manifest", "part-00000.csv"]);
     assertEquals(Deno.readTextFileSync(`${out}/part-00000.csv`), "country,2024,2023\nPeru,2,1\n");
   });

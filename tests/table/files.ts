@@ -436,6 +436,26 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
     );
   });
 
+  await t.step("and deletes other formats and partitions only if told so", async () => {
+    const [out, partitionBy] = [`${folder.path}/days`, ["day"]];
+    const day = (name: string, n: number) =>
+      readParquet(client, typed).limit(1).select({ day: `'${name}'`, n: `${n}` });
+    await day("mon", 1).writeParquet(out, { partitionBy });
+    await assertRejects(() => day("tue", 2).writeParquet(out, { partitionBy }), TypeError, "delete day=mon/");
+    await assertRejects(() => day("mon", 2).writeCsv(out, { partitionBy }), TypeError, "another format");
+    for (const table of [day("tue", 2), day("tue", 3), day("wed", 4).limit(0)]) {
+      await table.writeParquet(out, { partitionBy, overwrite: "partitions" });
+    }
+    assertEquals(await reference.rows(`select day, n from '${out}/**/*.parquet' order by n`), [
+      { day: "mon", n: 1 },
+      { day: "tue", n: 3 },
+    ]);
+    // An output without rows has no partition to protect.
+    await day("wed", 4).limit(0).writeParquet(out, { partitionBy, overwrite: true });
+    await day("thu", 5).writeParquet(out, { partitionBy });
+    assertSameRows(await readParquet(client, out).toArray(), [{ n: 5, day: "thu" }]);
+  });
+
   await t.step("and keeps the earlier output if a job fails", async () => {
     const failing = readParquet(client, typed).withColumns({ n: "text::integer" });
     await assertRejects(() => failing.writeParquet(`${folder.path}/copy`), Error, "Conversion Error");

@@ -3,7 +3,7 @@
 import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../../formats/common/format.ts";
 import { sinkOf, sourceOf } from "../../../formats/options.ts";
 import { cutSplit, planSplits, readSplit } from "../../../formats/read.ts";
-import { writePart } from "../../../formats/write.ts";
+import { stagedUrl, writePart } from "../../../formats/write.ts";
 
 /** A temporary folder that is deleted when it is disposed. */
 export class Folder implements Disposable {
@@ -76,10 +76,8 @@ export async function writeRows<F extends keyof SinkOptions>(
   batches: Iterable<readonly unknown[]>,
   options?: SinkOptions[F],
 ): Promise<string> {
-  const { files } = await writePart(
-    { sink: sinkOf(format, folder, options), job: "", staging: undefined },
-    0,
-    batches,
-  );
+  const destination = { sink: sinkOf(format, folder, options), job: "", owner: "", staging: folder };
+  const { files } = await writePart(destination, 0, batches);
+  for (const { path } of files) Deno.renameSync(stagedUrl(destination, path), `${folder}/${path}`);
   return `${folder}/${files[0]?.path}`;
 }

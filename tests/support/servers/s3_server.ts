@@ -18,10 +18,13 @@ export const S3_CREDENTIALS = {
 } as const;
 
 /** Serves each sub-folder of `folder` as a bucket, until the result is disposed. */
-export async function startS3Server(folder: string): Promise<{ endpoint: string } & AsyncDisposable> {
-  const key = Object.values(S3_CREDENTIALS).join(",");
+export async function startS3Server(
+  folder: string,
+  { isAnonymous = false } = {},
+): Promise<{ endpoint: string } & AsyncDisposable> {
+  const key = isAnonymous ? [] : ["--auth-key", Object.values(S3_CREDENTIALS).join(",")];
   const process = new TestProcess({
-    command: [RCLONE, "serve", "s3", folder, "--addr", "127.0.0.1:0", "--auth-key", key, "--config", ""],
+    command: [RCLONE, "serve", "s3", folder, "--addr", "127.0.0.1:0", ...key, "--config", ""],
     name: "rclone",
   });
   try {
