@@ -1,6 +1,7 @@
 /**
  * Compares random pipelines, on awkward values in uneven files, with one DuckDB. Each step keeps the same
  * columns, so that any can follow any other. `TABLE_SEED` and `TABLE_RUNS` choose other pipelines.
+ * `types.ts` has the other types, and sorts by few columns.
  */
 
 import * as fc from "fast-check";
@@ -45,7 +46,9 @@ const files = fc.array(
   fc.oneof(fc.array(row, { maxLength: 2 }), fc.array(row, { minLength: 8, maxLength: 25 })),
   { minLength: 1, maxLength: 4 },
 );
-const options = fc.constantFrom({}, {}, { partitions: 1 }, { partitions: 3 });
+const options = fc.constantFrom({}, { partitions: 1 }, { partitions: 2 }, { partitions: 3 }, {
+  partitions: 5,
+});
 const keys = fc.shuffledSubarray(NAMES, { maxLength: 2 });
 
 const filter = fc.constantFrom(

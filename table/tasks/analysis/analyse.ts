@@ -11,9 +11,10 @@ import { QueryError, type Session, withSession } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { checkAggregate } from "./aggregates.ts";
 import { type Checked, checkNames, columnsNamed, type Condition, describe, plainNames } from "./checked.ts";
-import { checkConcat, checkJoin, checkLimit, checkSort } from "./combinations.ts";
+import { checkConcat, checkJoin, checkLimit } from "./combinations.ts";
 import { Refusal } from "./formulas.ts";
 import { checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
+import { checkSort } from "./sorting.ts";
 import { checkFiles } from "./sources.ts";
 
 /** The types whose values DuckDB would change in a Parquet file, or that other programs could not read. */

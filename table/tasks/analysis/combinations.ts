@@ -1,4 +1,4 @@
-/** Checks the operators that combine or arrange rows without expressions of the user. */
+/** Checks the operators that combine or cut rows without expressions of the user. */
 
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Column, Operator, Schema } from "../common/contract.ts";
@@ -13,16 +13,12 @@ import {
   namesOf,
   select,
   SIDES,
-  typeHas,
 } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { type Checked, columnsNamed, plainNames } from "./checked.ts";
 import { Refusal } from "./formulas.ts";
 
 type Of<Kind> = Operator & { readonly kind: Kind };
-
-/** The types whose sort keys are not known to be in the order of their values. */
-const UNSORTABLE = /\b(?:INTERVAL|VARIANT|UNION|GEOMETRY|BIT|BIGNUM|TIME WITH TIME ZONE)\b/;
 
 /** A pair of columns that a join compares. */
 interface JoinKey {
@@ -102,42 +98,6 @@ async function joinKey(session: Session, left: Column, right: Column): Promise<J
   // `=` parses JSON as the other type. So 1 equals 1.0, but as JSON they would not meet in a shuffle.
   if (type === "JSON" && left.type !== "VARCHAR" && right.type !== "VARCHAR") throw new Refusal(refusal);
   return { left, right, type };
-}
-
-/** Checks `sort`. */
-export async function checkSort(
-  session: Session,
-  { order, limit }: Of<"sort">,
-  input: Schema,
-): Promise<Checked> {
-  const columns = await columnsNamed(session, input, order.map(([name]) => name));
-  const terms = columns.map(({ name, type }, i) => {
-    if (type !== "INTERVAL" && typeHas(type, UNSORTABLE)) {
-      throw new Refusal(`the column ${quoted(name)} has the type ${type}, which can't be sorted. Cast it`);
-    }
-    const direction = order[i]?.[1] ?? "asc";
-    return {
-      // Without this, a month would come after 31 days.
-      value: type === "INTERVAL" ? `normalized_interval(${identifier(name)})` : identifier(name),
-      direction: direction.includes("nulls") ? direction : `${direction} nulls last`,
-    };
-  });
-  const key = `create_sort_key(${
-    terms.map(({ value, direction }) => `${value}, '${direction}'`).join(", ")
-  })`;
-  const rest = limit === undefined ? "" : ` limit ${limit}`;
-  const clause = `select * order by ${
-    terms.map(({ value, direction }) => `${value} ${direction}`).join(", ")
-  }${rest}`;
-  return {
-    schema: input,
-    passes: [limit === undefined ? input : []],
-    plan: (wanted) => ({
-      work: { kind: "sort", key, clause },
-      description: order.map((term) => term.join(" ")).join(", ") + rest,
-      needs: [plainNames([...wanted, ...columns])],
-    }),
-  };
 }
 
 /** Checks `limit`. */
