@@ -28,8 +28,12 @@ import { parameterOf } from "./to_duckdb.ts";
 /** An interruption is lost if the query has not begun, so it is repeated at this interval. */
 const INTERRUPT_MS = 20;
 
-const SETTINGS = {
+/** The settings of each database, besides its limits. */
+export const SETTINGS: Readonly<Record<string, string>> = {
   threads: "1",
+  async_threads: "0", // by default, each database has four for I/O per core of the machine
+  // It lets a reader parse a column as the type of a later cast, so that `2.5::integer` is rounded as text.
+  disabled_optimizers: "type_pushdown",
   autoinstall_known_extensions: "false",
   autoload_known_extensions: "false",
   // Temporary files are read once, and a cache would hide a change of the user's.
