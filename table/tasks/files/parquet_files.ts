@@ -131,7 +131,8 @@ async function describeFile(session: Session, storage: Storage, file: FileInfo):
 }
 
 function reader(path: string): string {
-  return `read_parquet(${literal(path)}, hive_partitioning = false)`;
+  // Most writers leave NaN out of a column's minimum and maximum, so those must not decide a filter.
+  return `read_parquet(${literal(path)}, hive_partitioning = false, can_have_nan = true)`;
 }
 
 /** Whether DuckDB can open a file itself. It would take some characters for a glob. */
