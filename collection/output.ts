@@ -7,7 +7,7 @@ import type { Delayed } from "../client/graph/delayed.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";
-import type { Destination, Part, Sink } from "../formats/common/format.ts";
+import type { Destination, Part, PartFile, Sink } from "../formats/common/format.ts";
 import { commonColumns, isSameSchema } from "../formats/common/parquet_parts.ts";
 import { quoted } from "../formats/common/reader.ts";
 import { commonFolderTypes } from "../formats/manifest.ts";
@@ -56,7 +56,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     if (job.failedRows.ids.size > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
     checkNames(sink, parts);
     await unifyTypes(job, destination, parts);
-    const files = parts.flatMap((part) => part.files);
+    const files = filesOf(destination, parts);
     await job.storage.finish();
     await job.runToEnd(
       commonTask("commitOutput", { name: "replaceOutput", ...group })({
@@ -76,6 +76,11 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     await job.explainFailure().finally(() => job.cleanUp(discard(undefined)));
     throw error;
   }
+}
+
+function filesOf({ isAdding }: Destination, parts: readonly Part[]): PartFile[] {
+  const files = parts.flatMap((part) => part.files);
+  return files.length > 0 || isAdding ? files : parts.flatMap(({ empty }) => empty ?? []);
 }
 
 function allFailed({ failedRows: { ids } }: Job, { path }: Sink): Error {

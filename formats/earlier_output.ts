@@ -9,7 +9,7 @@ import { displayUrl, joinUrl, realUrl, schemeOf, type Storage } from "../storage
 import { mapConcurrently } from "./common/concurrency.ts";
 import type { Sink } from "./common/format.ts";
 import { HIVE_FOLDER, textsIn } from "./hive.ts";
-import { MANIFEST, type Manifest, manifestOfFile, readManifest, splitUrl } from "./manifest.ts";
+import { isEmptyPart, MANIFEST, type Manifest, manifestOfFile, readManifest, splitUrl } from "./manifest.ts";
 import { extensionOf } from "./write.ts";
 
 /** Matches the paths that `write.ts` gives to parts. */
@@ -21,7 +21,10 @@ export interface EarlierOutput {
   readonly manifest: Manifest | undefined;
   /** The `part-*` files, whether the manifest lists them or not. */
   readonly parts: readonly string[];
-  /** Files that go with their partition: what a failed job has left, and the manifests of sub-folders. */
+  /**
+   * Files that go with their partition: what a failed job has left, the manifests of sub-folders, and the part
+   * of an output without rows.
+   */
   readonly extras: readonly string[];
 }
 
@@ -57,9 +60,8 @@ export async function findEarlierOutput(storage: Storage, sink: Sink): Promise<E
   // In S3, the tasks of release 0.3 wrote to their final names, below such a manifest.
   const isInPlace = manifest?.isComplete === false && manifest.kept === undefined;
   const { parts = [], extras = [] } = Object.groupBy(files, (file) => {
-    if (file.endsWith(`/${MANIFEST}`) || isInPlace && !listed.has(file) && OWN_PART.test(file)) {
-      return "extras";
-    }
+    if (file.endsWith(`/${MANIFEST}`)) return "extras";
+    if (listed.has(file) ? isEmptyPart(file) : isInPlace && OWN_PART.test(file)) return "extras";
     return splitUrl(file)[1].startsWith("part-") ? "parts" : "others";
   });
   const unlisted = parts.filter((part) => !listed.has(part));

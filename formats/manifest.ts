@@ -10,6 +10,12 @@ import { BadFileError } from "./common/reader.ts";
 /** The name of a folder's manifest. That of a single file is `.NAME` followed by this. */
 export const MANIFEST = ".dask-manifest";
 
+/**
+ * Without its extension: the only part of an output that has columns but no rows. It is in no partition's
+ * folder, so it also has the columns of `partitionBy`.
+ */
+export const EMPTY_PART = "part-empty";
+
 /** What an output holds. Paths are relative to the manifest's folder, with slashes. */
 export interface Manifest {
   /** The id of the job that wrote to it last. */
@@ -32,6 +38,11 @@ export function commonFolderTypes(
   const types = new Map<string, keyof ColumnValues>();
   for (const [name, type] of all) types.set(name, (types.get(name) ?? type) === type ? type : "string");
   return Object.fromEntries(types);
+}
+
+/** Whether a path that a manifest lists is that of {@linkcode EMPTY_PART}. */
+export function isEmptyPart(path: string): boolean {
+  return path.startsWith(`${EMPTY_PART}.`) && !path.includes("/");
 }
 
 /** Divides a path or URL into its folder, with the final separator, and its name. */

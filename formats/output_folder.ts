@@ -37,10 +37,12 @@ export interface Outcome extends Pick<Manifest, "parts" | "escaped" | "folderTyp
 export async function beginOutput(sink: Sink, job: string, inputs: readonly string[]): Promise<Destination> {
   const storage = new Storage(sink.options);
   await refuseOwnInputs(sink, inputs);
-  await findEarlierOutput(storage, sink);
+  const { parts } = await findEarlierOutput(storage, sink);
   const staging = new Staging(storage, { sink, job });
   await staging.begin();
-  return staging.destination;
+  const { overwrite, partitionBy } = sink.options;
+  const isAdding = overwrite === "partitions" && partitionBy !== undefined && parts.length > 0;
+  return { ...staging.destination, isAdding };
 }
 
 /** Throws before a task writes to a local folder that is not the job's, as on a worker with its own disk. */

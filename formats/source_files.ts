@@ -18,7 +18,7 @@ import {
 import { mapConcurrently } from "./common/concurrency.ts";
 import type { Source } from "./common/format.ts";
 import { HIVE_FOLDER, type HiveFile, textsIn } from "./hive.ts";
-import { MANIFEST, type Manifest, manifestOfFile, readManifest, splitUrl } from "./manifest.ts";
+import { isEmptyPart, MANIFEST, type Manifest, manifestOfFile, readManifest, splitUrl } from "./manifest.ts";
 
 /** A file of a source. */
 export interface SourceFile extends HiveFile {
@@ -41,8 +41,10 @@ export async function sourceFiles(
 ): Promise<SourceFile[]> {
   const manifests = new Manifests(storage);
   const matches = await mapConcurrently(paths, async (path) => {
-    const { files, root } = await findFiles(storage, path, directory);
-    if (files.length === 0) await checkEmptyOutput(manifests, absoluteUrl(path, directory));
+    const { files: found, root } = await findFiles(storage, path, directory);
+    const files = found.length > 0
+      ? found
+      : await emptyOutput(storage, manifests, absoluteUrl(path, directory));
     if (root !== undefined && format === "parquet") await refuseTables(storage, files, root);
     if (root === joinUrl(absoluteUrl(path, directory), "")) await checkComplete(manifests, root, files);
     return files.map((file) => ({
@@ -152,12 +154,18 @@ function foldersOfTable(folder: string): string[] {
   return HIVE_FOLDER.test(name) ? [folder, ...foldersOfTable(above)] : [folder];
 }
 
-/** Throws unless a path that matches no file names the output of a job without rows. */
-async function checkEmptyOutput(manifests: Manifests, url: string): Promise<void> {
+/**
+ * Throws unless a path that matches no file names the output of a job without rows. Returns the file that has
+ * its columns, if there is one: a glob for the folders of `partitionBy` misses it.
+ */
+async function emptyOutput(storage: Storage, manifests: Manifests, url: string): Promise<FileInfo[]> {
   const folder = url.includes("*") ? splitUrl(url.slice(0, url.indexOf("*")))[0] : url;
   const listing = /^https?:/i.test(url) ? undefined : await manifests.at(joinUrl(folder, MANIFEST));
   if (listing?.manifest.isComplete === false) throw unfinished(listing.folder);
-  if (listing?.parts.size === 0) return;
+  if (listing?.manifest.parts.every(isEmptyPart)) {
+    const files = await mapConcurrently([...listing.parts], (path) => storage.stat(listing.folder + path));
+    return files.filter((file) => file !== undefined);
+  }
   throw new StorageError(
     `No file matches ${displayUrl(url)}. Workers open the files, so the path must exist there.`,
   );

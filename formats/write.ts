@@ -57,9 +57,13 @@ export function writePart(destination: Destination, index: number, batches: Rows
 
 /** Returns the name of a file of the partition at `index`. `round` counts its files in one folder. */
 export function partName(sink: Sink, index: number, round: number): string {
+  return `part-${String(index).padStart(5, "0")}${round > 0 ? `-${round}` : ""}${suffixOf(sink)}`;
+}
+
+/** Returns the end of a part's name, such as `.csv.gz`. */
+export function suffixOf(sink: Sink): string {
   const { compression } = sink.options;
-  const suffix = extensionOf(sink) + (compression ? SUFFIXES[compression] : "");
-  return `part-${String(index).padStart(5, "0")}${round > 0 ? `-${round}` : ""}${suffix}`;
+  return extensionOf(sink) + (compression ? SUFFIXES[compression] : "");
 }
 
 /** Returns the extension of a format's parts, such as `.csv`, without that of a compression. */

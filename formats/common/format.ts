@@ -236,6 +236,8 @@ export interface Destination {
   readonly job: string;
   /** The folder that holds the files until the job's end. */
   readonly staging: string;
+  /** Whether the job adds to partitions that are there already. Default: false. */
+  readonly isAdding?: boolean;
 }
 
 /** A file that a task has written. */
@@ -254,6 +256,8 @@ export interface PartFile {
 export interface Part {
   /** A partition without rows has none. */
   readonly files: readonly PartFile[];
+  /** A staged file with only the columns. It becomes the output if no partition has rows. */
+  readonly empty?: PartFile | undefined;
   readonly rows: number;
   /** The names in `columns` and `partitionBy` that none of its rows has. */
   readonly unseen: readonly string[];

@@ -4,9 +4,9 @@ import { createReadStream, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ColumnValues, Destination, Part, PartFile } from "../../formats/common/format.ts";
 import { folderOf } from "../../formats/hive.ts";
-import { splitUrl } from "../../formats/manifest.ts";
+import { EMPTY_PART, splitUrl } from "../../formats/manifest.ts";
 import { checkOwner } from "../../formats/output_folder.ts";
-import { partName, stagedUrl, writePart, writeSingleFile } from "../../formats/write.ts";
+import { partName, stagedUrl, suffixOf, writePart, writeSingleFile } from "../../formats/write.ts";
 import { joinUrl, Storage } from "../../storage/storage.ts";
 import type { Schema } from "./common/contract.ts";
 import { identifier, literal, named, replaceInType, RESERVED, select } from "./common/sql_text.ts";
@@ -34,16 +34,19 @@ export async function writeRows(
     const file = await upload(destination, local, `rows/${index}`, sink.path);
     return { files: [file], rows: 0, unseen: [], folderTypes: [] };
   }
-  const schema = await session.describe(table);
+  const [schema, rows] = [await session.describe(table), await countOf(session, table)];
+  if (rows === 0) {
+    // NDJSON has no columns apart from its rows.
+    const isWanted = index === 0 && sink.format !== "ndjson";
+    const empty = isWanted ? await writeEmptyPart(session, table, destination) : undefined;
+    return { files: [], empty, rows, unseen: [], folderTypes: [] };
+  }
   if (sink.format !== "parquet") {
     return await writePart(withColumns(destination, schema), index, textRows(session, table, destination));
   }
-  const rows = await countOf(session, table);
   const folderTypes = new Map<string, keyof ColumnValues>();
   const files: PartFile[] = [];
-  const locals = rows === 0
-    ? []
-    : await encodeParquet(session, table, schema, sink.options.partitionBy, folderTypes);
+  const locals = await encodeParquet(session, table, schema, sink.options.partitionBy, folderTypes);
   for (const [folder, own] of Map.groupBy(locals, ([folder]) => folder)) {
     for (const [round, [, local]] of own.entries()) {
       const path = folder + partName(sink, index, round);
@@ -67,6 +70,17 @@ export async function writeAllRows(session: Session, table: string, destination:
   const [[, local = ""] = []] = await encodeParquet(session, table, schema);
   const file = await upload(destination, local, name, sink.path);
   return { files: [file], rows: await countOf(session, table), unseen: [], folderTypes: [] };
+}
+
+async function writeEmptyPart(
+  session: Session,
+  table: string,
+  destination: Destination,
+): Promise<PartFile | undefined> {
+  const { sink } = destination;
+  const path = joinUrl(sink.path, EMPTY_PART + suffixOf(sink));
+  const file = { ...sink, path, options: { ...sink.options, partitionBy: undefined } };
+  return (await writeAllRows(session, table, { ...destination, sink: file })).files[0];
 }
 
 /** Gives a CSV file its header, also if it has no rows, and keeps the order of names such as "2024". */

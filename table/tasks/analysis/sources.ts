@@ -3,7 +3,9 @@
 import { fromBytes } from "../../../collection/tasks/pieces.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import { quoted } from "../../../formats/common/reader.ts";
-import { displayUrl } from "../../../storage/storage.ts";
+import { folderValues } from "../../../formats/hive.ts";
+import { sourceFiles } from "../../../formats/source_files.ts";
+import { displayUrl, Storage } from "../../../storage/storage.ts";
 import type { Operator, Schema } from "../common/contract.ts";
 import { columnOf, namesOf, RESERVED } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
@@ -22,9 +24,12 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
   const own = source.format === "parquet"
     ? await parquetSchema(session, source, splits)
     : await textSchema(source, splits);
-  const columns = withPathColumns(own, source, splits);
+  const columns = withPathColumns(own, source, splits.length > 0 ? splits : await emptySplits(source));
   if (columns.length === 0) {
-    throw new Refusal("the files are empty, so their columns are unknown. Pass columns");
+    const advice = source.format === "parquet"
+      ? "Read it as a Bag, and pass that to fromBag"
+      : "Pass columns";
+    throw new Refusal(`the source has no rows and no columns. ${advice}`);
   }
   checkNames(
     columns,
@@ -52,6 +57,20 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
       return { work: { kind: "files", packs, share }, description, needs: [] };
     },
   };
+}
+
+/** Returns a split for each file of a source without rows, because their folders still give columns. */
+async function emptySplits(source: Source): Promise<Split[]> {
+  const { format, options } = source;
+  const files = await sourceFiles(new Storage(options), source);
+  const [valuesOf, nothing] = [folderValues(files, source), { start: 0, end: 0, size: 0, layout: undefined }];
+  return files.map((one) => ({
+    ...nothing,
+    format,
+    options,
+    file: one.file,
+    fromFolders: valuesOf(one, []),
+  }));
 }
 
 /** Returns the positions of the splits whose rows may fulfil the conditions. */
