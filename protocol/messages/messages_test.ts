@@ -162,6 +162,7 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
     key: KEY,
     run_id: kind(same(1, ABSENT), ["1", null]),
     skipped: kind(same([0, 2], ABSENT), [null, 1, [0.5], ["0"]]),
+    recalled: kind(same(true, ABSENT), [false, 1]),
   },
   "long-running": { key: KEY, run_id: NUMBER, compute_duration: kind(same(0.5, null), [ABSENT, "1"]) },
   "request-refresh-who-has": ABOUT_KEYS,

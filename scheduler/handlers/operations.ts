@@ -1,6 +1,7 @@
 /** Handlers of requests from clients, workers and tools. */
 
 import type { Refusals } from "../../security/live/refusals.ts";
+import { NotRerun } from "../../protocol/messages/types/not_rerun.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
@@ -178,6 +179,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     retry: async ({ keys }, comm, signal) => {
       checkTasks(comm, keys, state);
       const answer = driver.ask<"retry">({ op: "retry", keys });
+      if (answer.notRerun !== undefined) throw new NotRerun(answer.notRerun, "it may have started before");
       await driver.committed(signal);
       return [...answer.keys];
     },

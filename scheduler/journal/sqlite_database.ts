@@ -73,6 +73,7 @@ export class SqliteDatabase {
     const db = this.#db;
     try {
       transaction(db, "IMMEDIATE", () => {
+        if (pragma(db, "user_version") < SCHEMA_VERSION) db.exec(`PRAGMA user_version = ${SCHEMA_VERSION}`);
         const remove = db.prepare("DELETE FROM facts WHERE kind = ? AND key = ? RETURNING crc");
         const insert = db.prepare("INSERT INTO facts VALUES (?, ?, ?, ?)");
         let count = 0, sum = 0;

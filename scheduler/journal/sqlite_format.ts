@@ -10,9 +10,10 @@ import { crc32 } from "node:zlib";
 
 /**
  * Version of the tables, the rows (`rows.ts`, `protocol/values/tagged_json.ts`) and the facts
- * (`scheduler/state/model/journal_facts.ts`). It is stored as SQLite's `user_version`.
+ * (`scheduler/state/model/journal_facts.ts`). It is stored as SQLite's `user_version`. Version 2 adds
+ * tasks with `rerun: false`, which a reader of version 1 would start again; version 1 needs no conversion.
  */
-export const SCHEMA_VERSION = 1;
+export const SCHEMA_VERSION = 2;
 
 /**
  * Version of the bytes that the scheduler stores without reading them: function bodies and their hashes,

@@ -74,7 +74,7 @@ Deno.test("openJournalFile keeps written, replaced and deleted rows, with any ke
   const { rows, ...rest } = await readJournalFile(place.path);
   await Promise.all([store.close(), store.close()]);
   assertEquals(sorted(rows), expected);
-  assertEquals(rest, { schemaVersion: 1, payloadVersion: 1, bytes: Deno.statSync(place.path).size });
+  assertEquals(rest, { schemaVersion: 2, payloadVersion: 1, bytes: Deno.statSync(place.path).size });
   await fails(() => store.commit([]), "JOURNAL_FILE", "closed");
   Deno.copyFileSync(place.path, `${place.path}.backup`);
   assertEquals(await update(`${place.path}.backup`), expected);
@@ -148,7 +148,7 @@ Deno.test("openJournalFile and readJournalFile detect damage and newer versions"
     ["JOURNAL_DAMAGED", "wrong checksum", () => Deno.writeFileSync(path, good.with(inValue, 6))],
     ["JOURNAL_DAMAGED", "39 rows", () => execute(path, "DELETE FROM facts WHERE rowid = 3")],
     ["JOURNAL_DAMAGED", "last commit", () => execute(path, "UPDATE summary SET crc_sum = 1")],
-    ["JOURNAL_VERSION", "schema version is 2", () => execute(path, "PRAGMA user_version = 2")],
+    ["JOURNAL_VERSION", "schema version is 3", () => execute(path, "PRAGMA user_version = 3")],
     [
       "JOURNAL_VERSION",
       "payload version is 2",

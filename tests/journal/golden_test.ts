@@ -116,6 +116,10 @@ for (const name of NAMES) {
     await using _worker = await Worker.start(scheduler.address, { ...place, ...options });
     await checkTasks(client);
     assertEquals(await queued.result(), 7);
+    if (!name.startsWith("schema-1-")) { // its result was lost with the earlier worker
+      const payment = await client.variable<Future<unknown>>("payment").get();
+      await assertRejects(() => payment.result(), Error, "is not started again");
+    }
     assertEquals((await client.topic("greetings").events()).length, 1, "The worker plugin has not run");
 
     // The file now has facts of this release, so an older release must see its versions.

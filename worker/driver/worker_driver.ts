@@ -627,7 +627,7 @@ export class WorkerDriver {
 }
 
 function requestOf(
-  { key, run_id, attempt, skip_rule, timeout, permissions, program }: Execute,
+  { key, run_id, attempt, skip_rule, timeout, permissions, program, annotations }: Execute,
   spec: NativeSpec,
   { values: dependencies, parked }: Values,
   traceparent: string | undefined,
@@ -647,7 +647,11 @@ function requestOf(
     carried,
     program,
   };
-  if (timeout === Infinity && permissions === null && traceparent === undefined && parked === undefined) {
+  const mayRerun = annotations["rerun"] !== false;
+  if (
+    timeout === Infinity && permissions === null && traceparent === undefined && parked === undefined &&
+    mayRerun
+  ) {
     return request;
   }
   return {
@@ -656,6 +660,7 @@ function requestOf(
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },
     ...parked !== undefined && { parked },
+    ...!mayRerun && { rerun: false },
   };
 }
 

@@ -47,6 +47,11 @@ export interface ExecutionRequest {
   readonly program?: ProgramId | undefined;
   /** Number of this run, from 1. Default: 1. */
   readonly attempt?: number;
+  /**
+   * If false, the task never starts twice. Once it may have started, it is withdrawn only after a
+   * cancellation, and fails with `NOT_RERUN` if its thread or process ends. Default: it may start again.
+   */
+  readonly rerun?: false;
   /** Restricts the skipping of a cached task. Default: no restriction. */
   readonly skipRule?: SkipRule | undefined;
   /** Time-out in milliseconds, enforced through {@linkcode Executor.interrupt}. Default: no limit. */

@@ -116,7 +116,8 @@ export function recallTasks(m: WorkerMachine, { keys }: RecallTasks): void {
       ts.isRecalled = true;
       m.instructions.push({ op: "withdraw", key });
     } else {
-      m.instructions.push({ op: "reschedule", key, run_id: ts.runId, stimulus_id: m.stimulusId });
+      const { runId: run_id } = ts;
+      m.instructions.push({ op: "reschedule", key, run_id, recalled: true, stimulus_id: m.stimulusId });
       m.recommend(ts, State.RELEASED);
     }
   }

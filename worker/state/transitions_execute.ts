@@ -137,8 +137,9 @@ export function sendLongRunning(m: WorkerMachine, ts: TaskState, seconds: number
 export function executingRescheduled(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(ts.done, ts, "is rescheduled before it has ended");
   const message: Reschedule = { op: "reschedule", key: ts.key, stimulus_id: m.stimulusId };
-  const lacks = payload?.op === "execute-reschedule" ? payload.lacks : undefined;
-  m.instructions.push({ ...message, ...ts.isRecalled && { run_id: ts.runId }, ...lacks });
+  const hasRun = payload?.op === "execute-reschedule";
+  const recall = ts.isRecalled && { run_id: ts.runId, ...!hasRun && { recalled: true as const } };
+  m.instructions.push({ ...message, ...recall, ...hasRun && payload.lacks });
   toReleased(m, ts);
 }
 

@@ -101,6 +101,8 @@ export interface GraphAnnotations {
   readonly retries?: number;
   /** Not in Dask: retry delays, and which errors are retried. Default: immediately, after any error. */
   readonly retry_policy?: RetryPolicy;
+  /** Not in Dask: a task that may have started is never started again. Absent if it may be. */
+  readonly rerun?: false;
   /** Not in Dask: limits the starts of the tasks. Default: none. */
   readonly limit?: TaskLimit;
   /** Abstract resources that each task needs while it runs. Default: none. */
@@ -406,6 +408,7 @@ const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
   allow_other_workers: (value) => typeof value === "boolean",
   retries: (value) => Number.isInteger(value) && (value as number) >= 0,
   retry_policy: isRetryPolicy,
+  rerun: (value) => value === false,
   limit: isTaskLimit,
   resources: isResources,
   actor: (value) => typeof value === "boolean",

@@ -137,6 +137,8 @@ export interface Reschedule {
   readonly run_id?: number;
   /** Not in Dask: a cached task needs these inputs, which were skipped. Indexes into its references. */
   readonly skipped?: readonly number[];
+  /** Not in Dask: the task was recalled. If it has the annotation `rerun: false`, it has not started. */
+  readonly recalled?: true;
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
@@ -270,7 +272,8 @@ function parseFetchFailed(message: RawMessage): FetchFailed {
 
 function parseReschedule(message: RawMessage): Reschedule {
   if (message["run_id"] !== undefined) checkNumber(message, "run_id");
-  const { skipped = [] } = message;
+  const { skipped = [], recalled = true } = message;
+  if (recalled !== true) refuse(message, "recalled", "true");
   if (!Array.isArray(skipped) || !skipped.every(isSize)) refuse(message, "skipped", "a list of indexes");
   return checkAboutKey(message) as unknown as Reschedule;
 }

@@ -92,6 +92,7 @@ const RESERVED_ANNOTATIONS: readonly string[] = [
   "allow_other_workers",
   "retries",
   "retry_policy",
+  "rerun",
   "resources",
   "actor",
   "timeout",

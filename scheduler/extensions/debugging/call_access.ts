@@ -36,6 +36,7 @@ export function whyRefused(ts: TaskState, identity: string, toRun: boolean): str
     return 'it ran in a sandbox ("permissions"), and would have all permissions of this process. ' +
       "inputsOf returns its arguments";
   }
+  if (toRun && !ts.mayRerun) return 'it has the option "rerun: false". inputsOf returns its arguments';
   const actor = ts.dependencies.list.find(({ isActor }) => isActor);
   if (actor !== undefined) {
     return `it takes the actor "${keyText(actor.key)}", whose state may have changed since`;

@@ -111,6 +111,7 @@ function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
   const cause = m.features.holdBack.causeOf(ts) ?? "retry-delay";
   if (cause === "suspended") return "only disconnected clients need it; it starts if one of them reconnects";
   if (cause === "retry-delay") return "it failed, and is waiting out its retry delay";
+  if (cause === "journal") return "it has rerun: false, and its start can't be written to the journal now";
   if (cause === "direct-copies") {
     return "its inputs are being copied from relayed workers, from which Python workers can't fetch";
   }

@@ -300,14 +300,16 @@ function hasFailed({ state }: TaskState): boolean {
   return state === State.ERRED;
 }
 
-/** Runs failed tasks again, beginning with the tasks that raised the errors. */
+/** Runs failed tasks again, beginning with the tasks that raised the errors, unless one may not rerun. */
 export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards {
   const failed = new Set(keys.flatMap((key) => m.tasks.get(key) ?? []).filter(hasFailed));
   for (const ts of failed) { // also visits tasks added during the loop
-    const causes = [...ts.dependencies].filter(hasFailed);
+    if (ts.mayHaveStarted) return m.answer(ask, { op: "retry", keys: [], notRerun: ts.key });
+    for (const dts of ts.dependencies) if (hasFailed(dts)) failed.add(dts);
+  }
+  for (const ts of failed) {
     m.features.changedResults.allowChange(ts);
-    if (causes.length === 0) m.recommendations.add(ts, State.WAITING);
-    for (const cause of causes) failed.add(cause);
+    if (!ts.dependencies.list.some(hasFailed)) m.recommendations.add(ts, State.WAITING);
   }
   m.extensions.tasksRetried(m, failed);
   // Leave out tasks that failed again immediately, or the caller would wait for a report that never comes.

@@ -104,10 +104,10 @@ function withoutConflicts(m: SchedulerMachine, cs: ClientState, message: UpdateG
   const { annotations, variants = [] } = message;
   if (cs.refusedKeys.size === 0 && !annotations.named && !variants.some(({ named }) => named)) return message;
   const groups = message.groups.map((group) => {
-    const isNamed = (variants[group.variant ?? -1] ?? annotations).named === true;
+    const { named: isNamed = false, rerun = true } = variants[group.variant ?? -1] ?? annotations;
     const tasks = group.tasks.filter((row) => {
       const reason = refusalOfInput(cs, row) ??
-        (isNamed ? conflictOf(m, cs, group.function, row) : undefined);
+        (isNamed ? conflictOf(m, cs, group.function, row, rerun) : undefined);
       if (reason === undefined) cs.refusedKeys.delete(row[0]);
       else {
         cs.refusedKeys.set(row[0], reason);
@@ -130,9 +130,11 @@ function conflictOf(
   cs: ClientState,
   hash: FunctionHash,
   row: TaskRow,
+  mayRerun: boolean,
 ): string | undefined {
   const ts = m.tasks.get(row[0]);
-  return ts === undefined || cs.wantsWhat.has(ts) || ts.isDefinedAs(hash, row) ? undefined : keyInUse(ts.key);
+  if (ts === undefined || cs.wantsWhat.has(ts)) return undefined;
+  return ts.isDefinedAs(hash, row) && ts.mayRerun === mayRerun ? undefined : keyInUse(ts.key);
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
+import { NotRerun } from "../../../protocol/messages/types/not_rerun.ts";
 import { isAddressOf, looksLikeAddress } from "../../../protocol/messages/types/address.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
@@ -133,9 +134,12 @@ export function removeWorker(
   const processing = [...ws.processing];
   for (const ts of processing) {
     if (!expected) m.groups.totalsOf(ts.group).deaths++;
-    if (!expected && ++ts.suspicious > m.allowedFailures) {
+    if (ts.mayHaveStarted) {
+      const what = `it may have started on worker ${ws.address}, which ${expected ? "has left" : "was lost"}`;
+      failWithWorker(m, ts, ws, new NotRerun(ts.key, what));
+    } else if (!expected && ++ts.suspicious > m.allowedFailures) {
       givenUp.push({ key: ts.key, deaths: ts.suspicious });
-      failWithKilledWorker(m, ts, ws);
+      failWithWorker(m, ts, ws, new KilledWorker(ts.key, ws.info, ts.suspicious, ws.hasExceededMemory));
     } else {
       m.recommendations.add(ts, State.RELEASED);
     }
@@ -224,13 +228,12 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
   m.extensions.workerLeft(m, ws);
 }
 
-function failWithKilledWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+function failWithWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Error): void {
   assert(ts.processingOn === ws, () => `Task "${ts.key}" is not assigned to the worker that died`);
-  const error = new KilledWorker(ts.key, ws.info, ts.suspicious, ws.hasExceededMemory);
   ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
   // Fail the task immediately. If `erred` were only recommended, a later recommendation could replace it.
   transition(m, ts, State.ERRED);
-  assert(ts.state === State.ERRED, "A task that killed too many workers did not fail");
+  assert(ts.state === State.ERRED, "A task that must fail with its worker did not fail");
 }
 
 /** Handles a worker's heartbeat. An unknown worker gets the status `missing`. */

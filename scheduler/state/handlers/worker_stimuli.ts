@@ -41,6 +41,7 @@ import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
 import type { Unsendable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
+import { noteSeen } from "../transitions/lost_results.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 import { scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -88,9 +89,12 @@ export function taskFinished(m: SchedulerMachine, ws: WorkerState, message: Task
 /** Takes the result of a task's current run, unless it would be lost with its drained worker. */
 // hot: per task
 export function finishRun(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished): void {
-  if (m.features.retirements.mustRunElsewhere(ts, ws)) return m.recommendations.add(ts, State.RELEASED);
+  if (m.features.retirements.mustRunElsewhere(ts, ws) && ts.mayRerun) {
+    return m.recommendations.add(ts, State.RELEASED);
+  }
   if (ts.limit !== null) noteRunStart(m, ts, message);
   transition(m, ts, State.MEMORY, message);
+  if (ts.mayHaveStarted) noteSeen(m, ts); // its side effects are a trace of its inputs
   recordRun(m, ts, ws, message);
 }
 
@@ -159,6 +163,7 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
   if (ts.sentAheadTo?.address === worker) return takeBack(m, ts);
   if (ts.processingOn?.address !== worker) return;
   assert(ts.state === State.PROCESSING, "An unsendable task is not in the state `processing`");
+  ts.mayHaveStarted = false;
   if (canInlineInputs(m, ts)) { // the message may fit without inlined inputs
     ts.mayInline = false;
     return m.recommendations.add(ts, State.RELEASED);
@@ -266,7 +271,8 @@ export function reschedule(m: SchedulerMachine, ws: WorkerState, message: Resche
   }
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  const mayMove = isRecalled && m.features.holdBack.mayMove(ts);
+  if (isRecalled && message.recalled === true) ts.mayHaveStarted = false;
+  const mayMove = isRecalled && !ts.mayHaveStarted && m.features.holdBack.mayMove(ts);
   const other = mayMove ? decideOtherWorker(m, ts, ws) : null;
   if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
@@ -299,7 +305,7 @@ export function stealResponse(
     ws.addRecalled(ts, null);
     return;
   }
-  reschedule(m, ws, { op: "reschedule", key, run_id: ts.runId, stimulus_id });
+  reschedule(m, ws, { op: "reschedule", key, run_id: ts.runId, recalled: true, stimulus_id });
 }
 
 /** Handles a task that has seceded. */

@@ -53,6 +53,8 @@ export interface Retried {
   readonly op: "retry";
   /** Keys of the tasks that run again. */
   readonly keys: readonly Key[];
+  /** If nothing was retried because one of the tasks may not rerun: its key. */
+  readonly notRerun?: Key;
 }
 
 /**

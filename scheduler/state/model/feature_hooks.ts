@@ -68,7 +68,7 @@ export interface HoldBackHooks {
   /** Holds back a ready task if it may not start now. Returns whether it did. */
   stops(ts: TaskState): boolean;
   /** Returns why a ready task is held back; undefined if it is not. */
-  causeOf(ts: TaskState): "suspended" | "retry-delay" | "direct-copies" | LimitUse | undefined;
+  causeOf(ts: TaskState): "suspended" | "retry-delay" | "direct-copies" | "journal" | LimitUse | undefined;
   /** Whether a task that its worker gave back may go straight to another one. */
   mayMove(ts: TaskState): boolean;
   /**

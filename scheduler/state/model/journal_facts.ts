@@ -175,6 +175,8 @@ export const RESULT_FLAGS = {
   changed: 8,
   /** The task needs a scattered value to run again. */
   scattered: 16,
+  /** The task has the annotation `rerun: false`, and may have started. Since schema version 2. */
+  started: 32,
 } as const;
 
 /**

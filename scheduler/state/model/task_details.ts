@@ -102,6 +102,7 @@ export class TaskDetails {
   mayInline = true;
   isDeferred = false;
   hasChanged = false;
+  mayHaveStarted = false;
   waitsForCopies = false;
   skipRule: SkipRule | null = null;
   failures = 0;
@@ -177,6 +178,22 @@ export class DetailedTask {
   }
   set retryPolicy(value: RetryPolicy | null) {
     if (value !== this.#details.retryPolicy) this.#own().retryPolicy = value;
+  }
+
+  /** Whether the task may start more than once; false with the option `rerun: false`. */
+  get mayRerun(): boolean { // hot: per task
+    return this.#details.annotations["rerun"] !== false;
+  }
+
+  /**
+   * Whether the task has used up its only start: it may not rerun, was sent to a worker, and was not given
+   * back. It then fails instead of returning to the state `waiting`. Always false for other tasks.
+   */
+  get mayHaveStarted(): boolean {
+    return this.#details.mayHaveStarted;
+  }
+  set mayHaveStarted(value: boolean) {
+    if (value !== this.#details.mayHaveStarted) this.#own().mayHaveStarted = value;
   }
 
   /** The limit on the task's starts; null for none. */

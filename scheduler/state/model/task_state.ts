@@ -462,13 +462,14 @@ export function inputBytes(ts: TaskState): number { // hot: per task
 const LARGE_ARGUMENT_BYTES = 64 * 1024;
 
 /**
- * Whether a task must not be sent to one worker together with related tasks. That applies in three cases:
+ * Whether a task must not be sent to one worker together with related tasks. That applies in four cases:
  *
  * - The task creates an actor, which can never move to a less busy worker.
  * - A worker died while it ran the task. The task may crash the next worker too, along with the other tasks.
+ * - The task may not rerun, so it fails if its worker dies, even if it was only queued there.
  * - The task has large arguments. Batching then saves almost nothing, and the first task of the batch would
  *   have to wait until the whole batch is transferred.
  */
 export function mustNotBeBatched(ts: TaskState): boolean { // hot: per task
-  return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_ARGUMENT_BYTES;
+  return ts.isActor || ts.suspicious > 0 || !ts.mayRerun || ts.argumentBytes > LARGE_ARGUMENT_BYTES;
 }

@@ -111,6 +111,7 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   if (m.validate) {
     assertTask(m.features.holdBack.causeOf(ts) === undefined, ts, "is placed although it is held back");
   }
+  assertTask(!ts.mayHaveStarted, ts, "is placed again although it may not rerun");
   validatePlacement(m, ts, ws);
   noteIsolated(m, ts, ws);
   ws.pool.placements++;
@@ -118,6 +119,10 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   addToProcessing(m, ts, ws);
   // A restarted scheduler must know of every run that counts against a limit.
   if (ts.limit !== null) m.journal?.holdCommands();
+  if (!ts.mayRerun) {
+    ts.mayHaveStarted = true;
+    m.journal?.holdCommands();
+  }
   sendTask(m, ts, ws);
   notePlaced(m, ts);
 }

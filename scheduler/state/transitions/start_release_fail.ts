@@ -1,6 +1,7 @@
 /** Transitions that start a task, release it, fail it, or forget it. */
 
 import { assert, assertTask } from "../../../internal/assert.ts";
+import { NotRerun } from "../../../protocol/messages/types/not_rerun.ts";
 import { ActorLost } from "../model/errors.ts";
 import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
 import { reasonOfLoss } from "../model/lost_values.ts";
@@ -20,6 +21,7 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
     if (!ts.needed) return;
     if (ts.hasOnlyCopy) return planRestoring(m, ts);
   }
+  if (ts.mayHaveStarted) return refuseRerun(m, ts);
   if (ts.isData || ts.hasLostDependencies || hasErredDependency(ts)) {
     m.recommendations.add(ts, ts.isData || ts.hasLostDependencies ? State.FORGOTTEN : State.ERRED);
     return;
@@ -42,6 +44,22 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
   if (!ts.needed && !isAboutToBeNeeded(ts)) {
     m.recommendations.add(ts, ts.dependents.size > 0 ? State.RELEASED : State.FORGOTTEN);
   } else if (ts.waitingOn.size === 0) m.recommendations.add(ts, State.PROCESSING);
+}
+
+/** Fails a task that has used up its only start, if it is needed. Every way to a second run leads here. */
+function refuseRerun(m: SchedulerMachine, ts: TaskState): void {
+  addWaiters(ts);
+  if (!ts.needed && !isAboutToBeNeeded(ts)) {
+    if (ts.dependents.size === 0) m.recommendations.add(ts, State.FORGOTTEN);
+    return dropDependencies(m, ts);
+  }
+  const what = ts.nbytes >= 0
+    ? "it has finished, but its result was lost or freed"
+    : "it may have started, but its end is unknown: it threw Reschedule, lost an input, or was on a worker " +
+      "while the scheduler restarted";
+  ts.failure = { culprit: ts.key, exception: m.encodeError(new NotRerun(ts.key, what)), traceback: null };
+  ts.clearWaiters();
+  releasedErred(m, ts);
 }
 
 function addWaiters(ts: TaskState): void { // hot: per task

@@ -127,6 +127,10 @@ function checkState(check: Check, m: SchedulerMachine, ts: TaskState): void {
     "must have a recorded failure if and only if it is erred",
   );
   if (ts.state === State.RELEASED) check(!ts.needed || ts.hasOnlyCopy, "is released, but is needed");
+  check(
+    !ts.mayHaveStarted || ts.state === State.RELEASED || ts.state >= State.PROCESSING,
+    "waits for a second start, although it may not rerun",
+  );
   check(!ts.isDeferred || ts.state < State.MEMORY, "is deferred, but has a result or an error");
   if (ts.state === State.QUEUED) check(ts.restrictions === null, "is queued, but has worker restrictions");
   if (isPending(ts) || ts.state === State.MEMORY) {

@@ -3,7 +3,8 @@
  * the runners really did:
  *
  * - Each request gets exactly one outcome, and does not start after it.
- * - A task starts again only if its runner was given up or its outcome was stuck; never with `keepsState`.
+ * - A task starts again only if its runner was given up or its outcome was stuck; never with `keepsState`
+ *   or `rerun: false`. The latter is not withdrawn either once it has started, unless it was cancelled.
  * - A task fails for a crash only if it caused one.
  * - A task is withdrawn only on request, or if its outcome was stuck. A cancelled one gives no result.
  */
@@ -13,6 +14,7 @@ import type {
   ExecutionOutcome,
   ExecutionRequest,
   ExecutorOptions,
+  StopReason,
 } from "../../../worker/executor/executor.ts";
 import { type RunnerHost, SupervisedExecutor } from "../../../worker/executor/runners/supervised_executor.ts";
 import type { Runner, Task } from "../../../worker/executor/supervisor/records.ts";
@@ -30,6 +32,7 @@ interface History {
   /** Its latest run. */
   run?: Run;
   isWithdrawn?: boolean;
+  isCancelled?: boolean;
   hasCrashed?: boolean;
   /** Number of crashes of its runners while it had seceded. */
   crashesSeen: number;
@@ -129,6 +132,11 @@ export class CheckedExecutor extends SupervisedExecutor<VirtualRunner> {
     super.withdraw(keys);
   }
 
+  override interrupt(key: Key, reason: StopReason): void {
+    if (reason === "cancelled") Object.assign(this.#open.get(key) ?? {}, { isCancelled: true });
+    super.interrupt(key, reason);
+  }
+
   override close(): Promise<void> {
     this.#isClosed = true;
     this.#stopPolls?.();
@@ -146,7 +154,8 @@ export class CheckedExecutor extends SupervisedExecutor<VirtualRunner> {
     const history = this.#open.get(key);
     this.#check(history?.request === run.task.request, `starts "${key}" after its outcome`);
     const { run: previous } = history;
-    const mayRepeat = !this.#settings.keepsState && (previous?.runner.isGivenUp || previous?.isTakenBack);
+    const mayRepeat = !this.#settings.keepsState && history.request.rerun !== false &&
+      (previous?.runner.isGivenUp || previous?.isTakenBack);
     this.#check(previous === undefined || mayRepeat, `starts "${key}" again for no reason`);
     history.run = run;
   }
@@ -171,5 +180,7 @@ export class CheckedExecutor extends SupervisedExecutor<VirtualRunner> {
     const { isWithdrawn, run } = history;
     this.#check(kind !== "rescheduled", `reports the result of "${key}", which was cancelled`);
     this.#check(kind !== "withdrawn" || isWithdrawn || run?.isTakenBack, `withdraws "${key}" unasked`);
+    const hasUsedStart = history.request.rerun === false && run !== undefined && !history.isCancelled;
+    this.#check(kind !== "withdrawn" || !hasUsedStart, `withdraws "${key}" after its only start`);
   }
 }

@@ -316,7 +316,8 @@ export class VirtualRunner implements RunnerHandle {
     this.#states[run.slot] = SlotState.finished;
     this.#buffer.push(run);
     const isShort = run.plan.looksShort && run.plan.seconds <= 0.5;
-    const mayWait = this.#queue.length > 0 && isShort && !run.isAlone && !this.#settings.keepsState;
+    const mayWait = this.#queue.length > 0 && isShort && !run.isAlone && !this.#settings.keepsState &&
+      run.task.request.rerun !== false;
     if (!mayWait) this.#flush();
     const { leaves } = run.plan;
     if (leaves === "exit") this.#exitLater();

@@ -65,6 +65,8 @@ export interface PackedExtras {
   readonly timeout?: number;
   /** Whether the task must run alone, because it is suspected of crashing a thread. */
   readonly alone?: true;
+  /** False if the task can't run again, so that its outcome must be reported at once. */
+  readonly rerun?: false;
   /** W3C trace context of the parent span; default: none. */
   readonly traceparent?: string;
   /** Key of the task that must run directly before this one; see `ExecutionRequest.after`. Default: none. */

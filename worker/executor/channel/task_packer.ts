@@ -144,7 +144,7 @@ export class TaskPacker<Large> {
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
         after !== undefined || spares !== undefined || request.parked !== undefined ||
-        request.skipRule !== undefined
+        request.skipRule !== undefined || request.rerun === false
       ) {
         task.push(extrasOf(request, isAlone, spares, packer));
       }
@@ -163,7 +163,7 @@ export class TaskPacker<Large> {
 }
 
 function extrasOf<Large>(
-  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked, skipRule }: ExecutionRequest,
+  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked, skipRule, rerun }: ExecutionRequest,
   isAlone: boolean,
   spares: ExecutionRequest["spares"],
   packer: Packer<Large>,
@@ -172,6 +172,7 @@ function extrasOf<Large>(
     ...attempt > 1 && { attempt },
     ...skipRule !== undefined && { skipRule },
     ...timeout < Infinity && { timeout },
+    ...rerun === false && { rerun },
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
     ...after !== undefined && { after },

@@ -1,6 +1,7 @@
 /** The shell of the supervisor: feeds it events, and carries out its instructions on threads or processes. */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
+import { NotRerun } from "../../../protocol/messages/types/not_rerun.ts";
 import { unreachable } from "../../../internal/assert.ts";
 import { type Clock, systemClock } from "../../../internal/async/clock.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -316,6 +317,10 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
         const caveat = isShared ? ". Several actors share it, so another actor may be the cause" : "";
         const message = `Cannot finish task "${task.request.key}": ${reason}${caveat}`;
         return this.#fail(runner, task, this.#handleOf(runner).taskError(message));
+      }
+      case "report-not-rerun": {
+        const { runner, task, reason } = instruction;
+        return this.#fail(runner, task, new NotRerun(task.request.key, `it may have started, and ${reason}`));
       }
       case "report-capacity": {
         const { threads, failed } = instruction;

@@ -107,6 +107,8 @@ export type Instruction =
   | { readonly op: "report-timeout"; readonly runner: Runner; readonly task: Task }
   /** Fail a task, because `runner` has exited, was lost or could not start. */
   | { readonly op: "report-crash"; readonly runner: Runner; readonly task: Task; readonly reason: string }
+  /** Fail a task with `rerun: false` that may have started in `runner`, which has exited or was lost. */
+  | { readonly op: "report-not-rerun"; readonly runner: Runner; readonly task: Task; readonly reason: string }
   /** Tell the worker that runners were lost or replaced. `failed` could not start, and was the last one. */
   | { readonly op: "report-capacity"; readonly threads: Threads; readonly failed?: StartFailure }
   /** All runners of the pool are ready. */

@@ -5,7 +5,7 @@
  *
  * - Each task gets exactly one outcome.
  * - A task is sent again only if its runner gave it back, exited or was lost.
- * - With `keepsState`, a task that may have started is never sent again.
+ * - With `keepsState` or `rerun: false`, a task that may have started is never sent again.
  */
 
 import { unreachable } from "../../../internal/assert.ts";
@@ -329,10 +329,14 @@ export class Supervisor {
   #pollThread(thread: Runner, observation: Observation): void {
     const stuck = pollThread(thread, observation);
     if (stuck === "unresponsive") return this.#abandonUnresponsive(thread);
-    // A thread that keeps state has sent each outcome before it started the next task.
-    if (stuck.length === 0 || this.#options.keepsState) return;
-    for (const task of stuck) task.isWithdrawn = true;
-    this.#askBack(thread, stuck, true);
+    const tasks = stuck.filter((task) => this.#mayRerun(task));
+    for (const task of tasks) task.isWithdrawn = true;
+    if (tasks.length > 0) this.#askBack(thread, tasks, true);
+  }
+
+  /** Whether a task may start twice. If not, its runner sends its outcome before it starts the next task. */
+  #mayRerun({ request }: Task): boolean {
+    return !this.#options.keepsState && request.rerun !== false;
   }
 
   #pollProcess(runner: Runner, observation: Observation): void {
@@ -340,7 +344,8 @@ export class Supervisor {
     if (runner.fault !== undefined) return this.#stop(runner);
     const stalled = stalledTasks(runner, observation);
     if (stalled === "none") return;
-    this.#askBack(runner, [...runner.tasks], stalled === "finished" && !this.#options.keepsState);
+    const groups = Map.groupBy(runner.tasks, (task) => stalled === "finished" && this.#mayRerun(task));
+    for (const [includesFinished, tasks] of groups) this.#askBack(runner, tasks, includesFinished);
   }
 
   #onDeadline(): void {
@@ -397,7 +402,7 @@ export class Supervisor {
     const during = guilty[0] === undefined ? "" : ` while running task "${guilty[0].request.key}"`;
     const text = `${name} ${number} ended${during}, and is replaced: ${reason}`;
     this.#emit({ op: "log", level: "warning", text, functionHash: exit.functionHash });
-    this.#settle(runner, guilty, reason);
+    this.#settle(runner, guilty, reason, exit.states);
     if (!wasMember) this.#dispatch();
     else if (!runner.isReady && this.#pool.countStartFailure(runner, this.#now)) this.#giveUp(runner, reason);
     else this.#dispatch(this.#pool.replace(runner, this.#now));
@@ -423,16 +428,20 @@ export class Supervisor {
     );
   }
 
-  /** Ends or requeues each task of a runner that has exited or is lost. */
-  #settle(runner: Runner, guilty: readonly Task[], reason: string): void {
+  /** Ends or requeues each task of a runner that has exited or is lost. `states`: see {@linkcode Exit}. */
+  #settle(runner: Runner, guilty: readonly Task[], reason: string, states?: Exit["states"]): void {
     const failing = new Set(guilty);
     const others: Task[] = [];
     for (const task of inRestartOrder([...runner.tasks])) {
+      const state = states?.[task.slot];
+      const mayHaveStarted = runner.isReady && state !== SlotState.queued && state !== SlotState.withdrawn;
       runner.remove(task, this.#now);
       if (task.stopReason === "timeout") this.#end({ op: "report-timeout", runner, task });
-      else if (task.stopReason === undefined && failing.has(task)) {
-        this.#end({ op: "report-crash", runner, task, reason });
-      } else others.push(task);
+      else if (task.stopReason === "cancelled") others.push(task);
+      else if (task.request.rerun === false && mayHaveStarted) {
+        this.#end({ op: "report-not-rerun", runner, task, reason });
+      } else if (failing.has(task)) this.#end({ op: "report-crash", runner, task, reason });
+      else others.push(task);
     }
     this.#requeue(others);
   }

@@ -22,6 +22,7 @@ const taskPlan = fc.record({
   looksShort: fc.boolean(),
   crashes: rarely,
   secedes: rarely,
+  isOnce: fc.constantFrom(false, false, true),
   leaves: fc.constantFrom(...new Array<undefined>(9), "exit", "loop", "synchronous call" as const),
   sandbox: fc.nat(5),
   startsNewProgram: rarely,
@@ -93,13 +94,14 @@ async function run(given: Scenario): Promise<void> {
   const waits = new Waits(world, () => `${executor.count} tasks have no outcome:\n${world.lines.join("\n")}`);
   await waits.during(executor.start());
   let program = "first" as ProgramId;
-  for (const [runId, { pause, startsNewProgram, order, orderAfter }] of plans.entries()) {
+  for (const [runId, { pause, startsNewProgram, isOnce, order, orderAfter }] of plans.entries()) {
     if (pause > 0) await waits.pass(pause);
     const key = `task-${runId}` as Key;
     if (startsNewProgram) program = key as string as ProgramId;
     executor.programs.reset([program]);
     const inputs = { args: new Uint8Array(), references: [], dependencies: [] };
-    executor.execute([{ key, runId, program, functionHash: "f" as FunctionHash, ...inputs }]);
+    const request = { key, runId, program, functionHash: "f" as FunctionHash, ...inputs };
+    executor.execute([isOnce ? { ...request, rerun: false } : request]);
     if (order === "none") continue;
     world.schedule(
       orderAfter,

@@ -1,10 +1,11 @@
 /**
  * Holds back ready tasks that may not start yet. Every task passes this check before it is placed. A task is
- * held back for one of four reasons:
+ * held back for one of five reasons:
  *
  * - It is waiting out its retry delay (`../retries/`).
  * - It is suspended: only disconnected clients need it (`../disconnected_clients/`).
  * - It is a Python task, and its inputs are being copied from relayed workers (`../reachability/`).
+ * - It may not rerun, and the journal can't record its start (`../journal/`).
  * - Its limit has no room (`../limits/`).
  *
  * Such a task is in the state `waiting`, and no worker has it.
@@ -21,13 +22,15 @@ import type { Limiters } from "../limits/limiters.ts";
 import type { DirectCopies } from "../reachability/direct_copies.ts";
 import type { Retries } from "../retries/retries.ts";
 
-/** Combines the four reasons, so that the transitions ask one question. */
+/** Combines the five reasons, so that the transitions ask one question. */
 export class HoldBack implements HoldBackHooks, Feature {
   readonly #m: SchedulerMachine;
   readonly #retries: Retries;
   readonly #suspended: SuspendedTasks;
   readonly #limiters: Limiters;
   readonly #copies: DirectCopies;
+  /** The tasks that wait until the journal can be written again. */
+  readonly #unrecorded = new Set<TaskState>();
 
   constructor(
     m: SchedulerMachine,
@@ -45,18 +48,26 @@ export class HoldBack implements HoldBackHooks, Feature {
 
   get isEmpty(): boolean {
     return this.#retries.size === 0 && this.#suspended.size === 0 && !this.#limiters.hasWaiting &&
-      this.#copies.size === 0;
+      this.#copies.size === 0 && this.#unrecorded.size === 0;
   }
 
   mayStop(ts: TaskState): boolean { // hot: per task
     return ts.limit !== null || this.#retries.isDelayed(ts) || this.#suspended.has(ts) ||
-      lacksDirectInput(ts);
+      lacksDirectInput(ts) || this.#needsJournal(ts);
+  }
+
+  /** Whether commits fail, and the task needs one. If it were placed, it would block all other commands. */
+  #needsJournal(ts: TaskState): boolean { // hot: per task
+    return this.#m.journal?.refusal !== undefined && !ts.mayRerun;
   }
 
   stops(ts: TaskState): boolean { // hot: per task
     this.#copies.remove(ts);
     if (!this.mayStop(ts)) return false;
-    const isStopped = this.#retries.isDelayed(ts) || this.#suspended.has(ts) || ts.waitingOn.size > 0 ||
+    const needsJournal = this.#needsJournal(ts);
+    if (needsJournal && ts.state === State.WAITING) this.#unrecorded.add(ts);
+    const isStopped = needsJournal || this.#retries.isDelayed(ts) || this.#suspended.has(ts) ||
+      ts.waitingOn.size > 0 ||
       (lacksDirectInput(ts) && this.#copies.request(ts));
     if (!isStopped && ts.limit === null) return false;
     if (!isStopped && this.#limiters.of(ts)?.holders.has(ts) === true) return false;
@@ -71,16 +82,23 @@ export class HoldBack implements HoldBackHooks, Feature {
     if (this.#suspended.has(ts)) return "suspended";
     if (this.#retries.isDelayed(ts)) return "retry-delay";
     if (this.#copies.has(ts)) return "direct-copies";
+    if (this.#unrecorded.has(ts)) return "journal";
     const limiter = this.#limiters.of(ts);
     return limiter?.waiting.has(ts) === true ? limiter : undefined;
   }
 
   mayMove(ts: TaskState): boolean {
     // A task keeps its permit as it moves, so it must not have used that yet.
-    return !this.#suspended.has(ts) && this.#limiters.of(ts)?.isRestored(ts) !== true;
+    return !this.#suspended.has(ts) && this.#limiters.of(ts)?.isRestored(ts) !== true &&
+      !this.#needsJournal(ts);
   }
 
   review(): boolean { // hot: per task
+    if (this.#unrecorded.size > 0 && this.#m.journal?.refusal === undefined) {
+      this.#m.recommendAll([...this.#unrecorded].filter((ts) => ts.waitingOn.size === 0), State.PROCESSING);
+      this.#unrecorded.clear();
+      return true;
+    }
     const isDue = this.#suspended.hasChanges || this.#limiters.deadline() <= this.#m.now;
     if (isDue) this.#review();
     return isDue;
@@ -109,6 +127,7 @@ export class HoldBack implements HoldBackHooks, Feature {
     const isUnderway = ts.state === State.WAITING || ts.state === State.QUEUED ||
       ts.state === State.PROCESSING;
     if (ts.state !== State.WAITING) this.#copies.remove(ts);
+    if (this.#unrecorded.size > 0 && ts.state !== State.WAITING) this.#unrecorded.delete(ts);
     if (ts.state === State.FORGOTTEN) this.#retries.remove(ts);
     if (ts.limit !== null && start === State.PROCESSING) this.#limiters.endLoan(ts);
     if (ts.limit !== null && !isUnderway) {

@@ -5,12 +5,13 @@ import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState } from "../../model/task_state.ts";
 import { noteSeen } from "../../transitions/lost_results.ts";
 
-const { computed, seen, deferred, changed, scattered } = RESULT_FLAGS;
+const { computed, seen, deferred, changed, scattered, started } = RESULT_FLAGS;
 
 /** Returns the stored flags of a task. */
 export function flagsOf(ts: TaskState): number { // hot: per task
-  const { exposure, whoWants, isDeferred, hasChanged, needsScattered } = ts;
-  const flags = (isDeferred ? deferred : 0) | (hasChanged ? changed : 0) | (needsScattered ? scattered : 0);
+  const { exposure, whoWants, isDeferred, hasChanged, needsScattered, mayHaveStarted } = ts;
+  const flags = (isDeferred ? deferred : 0) | (hasChanged ? changed : 0) | (needsScattered ? scattered : 0) |
+    (mayHaveStarted ? started : 0);
   if (exposure === Exposure.NONE) return flags;
   // A client whose session ends with the scheduler can't be asked afterwards what it has read.
   const isSeen = exposure === Exposure.SEEN ||
@@ -28,6 +29,7 @@ export function restoreFlags(
   const flags = progress.flags?.[index] ?? (ts.nbytes >= 0 ? computed | seen : 0);
   ts.checksum = progress.checksums?.[index] ?? null;
   ts.hasChanged = (flags & changed) !== 0;
+  ts.mayHaveStarted = (flags & started) !== 0;
   ts.needsScattered = (flags & scattered) !== 0;
   const isLost = ts.checksum !== null && progress.heldBy[index] !== -1 && !ts.hasLostDependencies &&
     !ts.needsScattered;

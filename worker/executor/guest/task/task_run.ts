@@ -119,6 +119,11 @@ export class TaskRun {
     return !this.isEnded && this.clientEnd?.isSpared !== true;
   }
 
+  /** Whether the task may start again if its outcome is lost. */
+  get mayRerun(): boolean {
+    return this.task[7]?.rerun !== false;
+  }
+
   /** Whether the task must run alone, because it is suspected of a crash. */
   get isAlone(): boolean {
     return this.task[7]?.alone === true;
