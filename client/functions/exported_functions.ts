@@ -4,6 +4,10 @@
  * A function matches if it is the very object that a module exports: equal source alone proves nothing, since
  * two closures of one factory have the same. `submit` is synchronous, so the exports are read with `require`,
  * which returns the module that `import` has already evaluated.
+ *
+ * The modules of a detached job report their exports instead. They come from a load hook, and with such a hook
+ * Deno's `require` first analyses the file at that path on the disk. It blocks the event loop meanwhile, so it
+ * never returns if it must ask a registry, or wait for another import.
  */
 
 import type { AnyNode } from "acorn";
@@ -13,6 +17,7 @@ import { fileURLToPath } from "node:url";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { guardDebugger } from "../../internal/v8/debugger_guard.ts";
+import { findDetachedProgram } from "../../runtime/detached_program.ts";
 import { tryResolveHere } from "../../runtime/modules/import_module.ts";
 import { requireLoaded } from "../../runtime/modules/require_loaded.ts";
 import { isUploaded, readText } from "../../runtime/modules/local_files.ts";
@@ -187,15 +192,22 @@ function exportsOf(url: string): Exports | undefined {
   if (url.startsWith("node:")) return process.getBuiltinModule(url) as Record<string, unknown> | undefined;
   // Require a package by its file, because its name may lead `require` to a build that is not loaded.
   const file = url.startsWith("npm:") ? tryResolveHere(url) : url;
+  if (file !== undefined && isUploaded(file) && !file.endsWith(".json")) return uploadedExports(file);
   // `require` can't address a module whose URL has a query, and would load another instance of it.
   if (file === undefined || !/^file:[^?#]*$/.test(file) || file.endsWith(".json")) return undefined;
   if (exportsByFile.has(file)) return exportsByFile.get(file);
-  if (!isUploaded(file) && !runtime.may({ name: "read", path: new URL(file) })) return undefined;
+  if (!runtime.may({ name: "read", path: new URL(file) })) return undefined;
   try {
     return exportsByFile.set(file, required(file)).get(file);
   } finally {
     guardDebugger();
   }
+}
+
+function uploadedExports(file: string): Exports {
+  const exports = findDetachedProgram()?.exports.get(file);
+  if (exports === undefined) throw new Error(`"${file}" has not finished loading`);
+  return exports;
 }
 
 /**
@@ -205,7 +217,6 @@ function exportsOf(url: string): Exports | undefined {
 function required(file: string): Exports {
   const path = fileURLToPath(file);
   const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
-  if (isUploaded(file)) return requireLoaded(path, code ?? readText(file) ?? ""); // no disk has it
   if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
   return requireLoaded(process.getBuiltinModule("node:fs").realpathSync(path), code);
 }

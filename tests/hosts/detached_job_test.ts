@@ -27,6 +27,18 @@ const nightly = (go: string) =>
   const nested = async (names: string[]) => (await workerClient()).submit((n: number) => 2 * n, names.length).result();
   console.log(await client.submit(nested, loaded).result(), await bag.from(client, [1, 2, 3]).count());`;
 
+/** A program whose task module names its packages by ranges, without an import map. */
+const RANGES = {
+  "deno.json": "{}",
+  "tasks.ts": `import late from "npm:late@^1";
+    import twig from "jsr:@test/twig@^1";
+    export const names = (): string => [late, twig].join();`,
+  "main.ts": `import { Client } from "jsr:@dask/distributed";
+    import { names } from "./tasks.ts";
+    await using client = await Client.connect();
+    console.log(await client.submit(names).result());`,
+};
+
 Deno.test(
   "A detached job outlives its submitter's host and its scheduler",
   { ignore: !HAS_NAMESPACES },
@@ -75,6 +87,19 @@ Deno.test(
       "npm",
     );
     assertEquals(ofNpm.stdout, `${TOP}\n`);
+
+    for (const [name, text] of Object.entries(RANGES)) laptop.write(`ranges/${name}`, text);
+    const ofRanges = () =>
+      laptop.run("dask job submit main.ts --config ../project/client.yaml --cwd / --wait", "ranges")
+        .then(({ stdout }) => stdout, String);
+    await hosts.setMirror("down");
+    assertMatch(await ofRanges(), /ended with 1:[^]*could not download npm:late@1.0.0/);
+    await hosts.setMirror("up");
+    assertEquals(await ofRanges(), "late 1.0.0,twig 1.0.0\n");
+    // As on a shared disk, the worker also has a file at that path.
+    a.write("ranges/tasks.ts", RANGES["tasks.ts"]);
+    assertEquals(await ofRanges(), "late 1.0.0,twig 1.0.0\n");
+
     await laptop.run("ip link set eth0 down");
     Deno.removeSync(laptop.outside("project"), { recursive: true });
 

@@ -9,7 +9,7 @@
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { VERSION } from "../../../internal/versions.ts";
-import type { DetachedProgram } from "../../../runtime/detached_program.ts";
+import { type DetachedProgram, exportsReport } from "../../../runtime/detached_program.ts";
 import { OWN_PACKAGE, type UploadedProgram } from "../../../runtime/modules/uploaded_program.ts";
 import { setImportHooks } from "../../../runtime/modules/import_hooks.ts";
 import { importModule } from "../../../runtime/modules/import_module.ts";
@@ -43,10 +43,11 @@ export async function loadOwnModules({ scopes }: UploadedProgram): Promise<void>
 /** Returns what the program's clients need to send its functions to workers. */
 export function uploadedFiles(
   { texts, locks, scopes }: UploadedProgram,
-): Pick<DetachedProgram, "source" | "resolve"> {
+): Pick<DetachedProgram, "source" | "resolve" | "exports"> {
   const sources = new Map(Object.entries({ ...texts, ...locks }));
   return {
     source: (url) => sources.get(url),
+    exports: new Map(),
     resolve(name, importer) {
       const names = scopes[importer] ?? {};
       const target = Object.hasOwn(names, name) ? names[name] : undefined;
@@ -77,6 +78,11 @@ export async function prepareMain(program: UploadedProgram, args: readonly strin
   setImportHooks({
     resolve: (name, context, next) =>
       name === PROGRAM ? { url: main, shortCircuit: true } : next(name, context),
+    load(url, context, next) {
+      const loaded = next(url, context);
+      if (loaded.format !== "module" || !Object.hasOwn(texts, url)) return loaded;
+      return { ...loaded, source: `${loaded.source}${exportsReport(url)}` };
+    },
   });
 }
 
