@@ -253,3 +253,46 @@ Deno.test("encodeClone keeps an array with as many properties as holes, and name
   const entries = [["__proto__", { a: 1 }], ["toString", 2], ["b", undefined]] as const;
   assertEquals<unknown>(Object.entries(roundTrip(Object.fromEntries(entries)) as object), entries);
 });
+
+function withHidden<T extends Error>(error: T, fields: Record<string, unknown>): T {
+  for (const [name, value] of Object.entries(fields)) Object.defineProperty(error, name, { value });
+  return error;
+}
+
+Deno.test("encodeClone keeps the fields of an error that are not enumerable, wherever the error is", () => {
+  const issues = [{ path: ["id"] }];
+  const error = Object.assign(withHidden(new TypeError("m"), { issues, at: new URL("https://a.test/") }), {
+    a: 1,
+  });
+  withHidden(error, { self: error });
+  const outer = new SuppressedError(error, new Error("outer", { cause: error }));
+  const [back, shared] = roundTrip([outer, issues]) as [SuppressedError, unknown];
+  assertStrictEquals(back.error, back.suppressed.cause);
+  assertStrictEquals(back.error.self, back.error);
+  assertStrictEquals(back.error.issues, shared);
+  assertEquals([shared, back.error.at.href, Object.keys(back.error)], [issues, "https://a.test/", ["a"]]);
+});
+
+Deno.test("encodeClone copies or omits a field of an error that is neither enumerable nor serializable", () => {
+  const data = { id: 1 };
+  const point = new class Point {
+    x = 1;
+  }();
+  const machinery = { data, run() {} };
+  const error = withHidden(new Error("m"), { machinery, again: [machinery], point, data, symbol: Symbol() });
+  Object.defineProperty(error, "broken", { get: () => assert(false) });
+  const back = roundTrip(error) as Record<string, unknown>;
+  assertEquals(Object.getOwnPropertyNames(back).sort(), ["data", "message", "point", "stack"]);
+  assertEquals([back["data"], back["point"]], [data, { x: 1 }]);
+});
+
+Deno.test("encodeClone walks an object twice at most, however many errors have it in a hidden field", () => {
+  let reads = 0;
+  const document = {
+    get text(): number {
+      return ++reads;
+    },
+  };
+  roundTrip(Array.from({ length: 50 }, () => withHidden(new Error("m"), { input: { document } })));
+  assertEquals(reads, 2);
+});

@@ -104,6 +104,16 @@ export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Ar
   return decoded === undefined ? decodeClone(body, buffers) : decoded.value;
 }
 
+/** Number of errors of the kind `PartialError` that this thread has decoded. */
+let partialErrors = 0;
+
+/** Calls `decode`. Returns undefined if it has read an error that may have been stored without some fields. */
+export function decodeIfWhole(decode: () => unknown): { readonly value: unknown } | undefined {
+  const before = partialErrors;
+  const value = decode();
+  return partialErrors === before ? { value } : undefined;
+}
+
 /** Returns the memory that the decoded value uses for a frame: the frame itself, or a copy. */
 type Take = (bytes: Uint8Array) => Uint8Array;
 
@@ -239,7 +249,9 @@ class CloneReader {
         return new Set<unknown>();
       case CloneKind.RegExp:
         return makeRegExp(textOf(this.#primitive()), textOf(this.#input.next()), indexOf(this.#input.next()));
+      case CloneKind.PartialError:
       case CloneKind.Error:
+        if (kind === CloneKind.PartialError) partialErrors++;
         return makeError(textOf(this.#primitive()), this.#primitive());
       case CloneKind.Boxed:
         return Object(this.#primitive()) as object;
@@ -302,7 +314,8 @@ class CloneReader {
     else if (kind === CloneKind.Sparse) this.#arrayProperties(object, true);
     else if (kind === CloneKind.Map) this.#entries(object as Map<unknown, unknown>);
     else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
-    else if (kind === CloneKind.Error) this.#errorFields(object as Error);
+    else if (kind === CloneKind.Error) this.#errorFields(object as Error, [define, hide]);
+    else if (kind === CloneKind.PartialError) this.#errorFields(object as Error, [define]);
     else if (kind === CloneKind.Instance) this.#properties(object);
     else if (kind === CloneKind.Hidden) this.#properties(object), this.#properties(object, hide);
     else if (kind === CloneKind.Link) this.#options.links?.capture(object, this.#value());
@@ -382,14 +395,16 @@ class CloneReader {
     for (let key = this.#slot(true); key !== NOTHING; key = this.#slot(true)) set.add(key);
   }
 
-  #errorFields(error: Error): void {
-    for (let left = indexOf(this.#input.next()); left > 0; left--) {
-      const name = this.#primitive();
-      if (typeof name !== "string" || name === "name") {
-        throw damaged("an error has a field with an invalid name");
+  /** Reads one list of properties with each of `setters`. */
+  #errorFields(error: Error, setters: readonly (typeof hide)[]): void {
+    for (const set of setters) {
+      for (let left = indexOf(this.#input.next()); left > 0; left--) {
+        const name = this.#primitive();
+        if (typeof name !== "string" || name === "name") {
+          throw damaged("an error has a field with an invalid name");
+        }
+        (ERROR_FIELDS.includes(name) ? hide : set)(error, name, this.#value());
       }
-      if (ERROR_FIELDS.includes(name)) hide(error, name, this.#value());
-      else define(error, name, this.#value());
     }
     restoreClass(error);
   }

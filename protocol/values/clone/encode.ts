@@ -102,6 +102,8 @@ const NO_NAMES: readonly string[] = [];
 const spares: Encoder[] = [new Encoder(false)];
 /** Number of codecs whose data is being encoded. */
 let nesting = 0;
+/** Whether a value is being encoded only to learn whether that is possible. */
+let isProbing = false;
 
 /**
  * Encodes `value`; `path` names it in errors.
@@ -132,7 +134,7 @@ class CloneWriter {
   readonly #out: Encoder;
   readonly #root: string;
   readonly #options: EncodeOptions;
-  readonly #ids = new Map<object, number>();
+  readonly #ids: Map<object, number>;
   readonly #objects: object[] = [];
   /** How the contents of each object are written. */
   readonly #layouts: Layout[] = [];
@@ -144,8 +146,12 @@ class CloneWriter {
   #shapeCount = 0;
   #buffers: CloneBuffers | undefined = undefined;
   #strings: LongStrings | undefined = undefined;
+  /** The objects that {@linkcode #canWrite} has accepted, so that it walks none twice. */
+  #writable: Map<object, number> | undefined = undefined;
 
-  constructor(out: Encoder, root: string, options: EncodeOptions) {
+  /** @param ids The objects that count as written. */
+  constructor(out: Encoder, root: string, options: EncodeOptions, ids = new Map<object, number>()) {
+    this.#ids = ids;
     this.#out = out;
     this.#root = root;
     this.#options = options;
@@ -499,12 +505,54 @@ class CloneWriter {
   #errorFields(error: Error, id: number): void {
     const fields = ERROR_FIELDS.filter((field) => Object.hasOwn(error, field));
     if (error instanceof DOMException) fields.push("message"); // an inherited getter in `DOMException`
-    const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
+    const others = Object.keys(error).filter(isCustomField);
     this.#out.value(fields.length + others.length);
     for (const name of [...fields, ...others]) {
       const value: unknown = Reflect.get(error, name);
       this.#text(name);
       this.#slot(name === "stack" && typeof value === "string" ? cleaned(value) : value, id, name);
+    }
+    const hidden = isProbing ? [] : this.#hiddenFields(error); // they never make a value fail
+    this.#out.value(hidden.length);
+    for (const [name, value] of hidden) {
+      this.#text(name);
+      this.#slot(value, id, name);
+    }
+  }
+
+  /**
+   * Returns the custom fields of an error that are not enumerable. Libraries keep both data and machinery
+   * there. So, as for a thrown error, instances of unknown classes become plain objects, and a field that
+   * still can't be sent is left out.
+   */
+  #hiddenFields(error: Error): (readonly [name: string, value: unknown])[] {
+    return hiddenNames(error).filter(isCustomField).flatMap((name) => {
+      try {
+        const value: unknown = Reflect.get(error, name);
+        if (this.#canWrite(value)) return [[name, value]];
+        const plain = structuredClone(value);
+        return this.#canWrite(plain) ? [[name, plain]] : [];
+      } catch {
+        return []; // a getter has thrown, or the value has a function
+      }
+    });
+  }
+
+  /** Whether a value is serializable without links and actors. */
+  #canWrite(value: unknown): boolean {
+    const out = spares.pop() ?? new Encoder(false);
+    const writable = this.#writable ??= new Map();
+    const probe = new CloneWriter(out, "", { isBasic: this.#options.isBasic === true }, writable);
+    isProbing = true;
+    try {
+      probe.write(value);
+      return true;
+    } catch {
+      for (const object of probe.#objects) writable.delete(object);
+      return false;
+    } finally {
+      isProbing = false;
+      spares.push(out);
     }
   }
 
@@ -686,6 +734,10 @@ function utf16(text: string): Uint8Array {
   const view = new DataView(bytes.buffer);
   for (let i = 0; i < text.length; i++) view.setUint16(2 * i, text.charCodeAt(i), true);
   return bytes;
+}
+
+function isCustomField(name: string): boolean {
+  return name !== "name" && !ERROR_FIELDS.includes(name);
 }
 
 /** Returns the namespace of an error's class if the platform defines it; see `makeError` in the decoder. */
