@@ -34,7 +34,7 @@ import { RpcError } from "../comm/rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
-import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";
+import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./connection/inproc_payload_copies.ts";
@@ -369,7 +369,6 @@ export class RemoteActor implements ActorCaller {
     const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
     if (isClosing) return this.#session.tasks.errorOf(stateOf(this.#future));
     this.#isLost = true;
-    markAwaited([this.#future]); // the caller gets this error, so don't log it as unobserved
     return new ActorLostError(this.key, worker, method, cause && { cause });
   }
 

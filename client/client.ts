@@ -346,7 +346,7 @@ export class Client implements AsyncDisposable {
    * @throws {TypeError} If `fn` uses any other outer variable, or can't be sent.
    * @throws {SerializationError} If an argument can't be serialized; the message has its path.
    * @throws {DistributedError} With code `"KEY_IN_USE"`, if this client holds a different call under `key`.
-   * @throws {SchedulerClosed} If the scheduler is gone or this client is closed.
+   * @throws {SchedulerClosed} If the scheduler is gone, or this client is closing or closed.
    */
   submit<A extends unknown[], F extends (...args: ArgsOf<A>) => unknown>(
     fn: F,
@@ -1143,7 +1143,7 @@ export class Client implements AsyncDisposable {
   async shutdown(options?: WaitOptions): Promise<void> {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
     this.#session.lifecycle.checkOpen();
-    this.#session.tasks.unawaited.clear();
+    this.#session.tasks.abandon();
     const { scheduler, exitCode } = this.#session;
     const own = scheduler.isPython ? {} : { client: this.id, exit_code: exitCode };
     try {
@@ -1169,13 +1169,17 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Waits for the tasks that the program submitted and never waited for. Then it cancels all other tasks,
-   * unregisters from the scheduler and closes all connections. Idempotent.
+   * Refuses new tasks, and waits for those that the program submitted and never waited for. Then it cancels
+   * all other tasks, unregisters from the scheduler and closes all connections. Idempotent.
    *
    * It does not wait for tasks that the program cancelled, released, or waited for and then left, nor for
    * their inputs, nor for tasks that a dataset, queue, variable or `fireAndForget` keeps alive. If this
    * client started its cluster, it does wait for those of `fireAndForget`. After a second, it logs what it
-   * waits for.
+   * waits for. Ctrl-C ends the wait, so that a pending exception of the program is printed.
+   *
+   * It rejects if a task failed and the program never read that failure, through `result`, `exception`,
+   * `gather` or `status`, of the task's Future or a dependent's. A read that threw covers its whole `map` or
+   * graph. `wait`, `asCompleted` and `progress` read nothing. To ignore a failure, release its Future.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -1185,9 +1189,10 @@ export class Client implements AsyncDisposable {
    * await client.close({ cancel: true }); // without the option, this would never return
    * ```
    *
-   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed (the `cause` is its
-   * error), or if no worker may run it and this program's cluster can't grow. The client is closed
-   * nevertheless.
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if work was lost: a failure is unread (the
+   * `cause` is its error), a task of `fireAndForget` was refused, an async `map` that nobody looped over is
+   * incomplete, Ctrl-C ended the wait, or no worker may run a task and this program's cluster can't grow. The
+   * client is closed nevertheless.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);

@@ -116,7 +116,7 @@ export class ClusterAdmin {
     checkOptions("Client.restart", options, WAIT_OPTIONS);
     const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };
     const request = { wait_for_workers: true, ...this.#cause("restart") };
-    this.#session.tasks.unawaited.clear();
+    this.#session.tasks.abandon();
     // The request uses a different connection than graphs do. Wait until earlier tasks have reached the
     // scheduler, so that the restart cancels them.
     void this.#session.tasks.cancel([]);

@@ -13,7 +13,7 @@ class TimingOutAdmin extends ClusterAdmin {
     super({
       platform: { clock },
       tasks: {
-        unawaited: { clear: () => {} },
+        abandon: () => {},
         cancel: () => Promise.resolve(),
         waitFor: () => Promise.resolve(),
       },

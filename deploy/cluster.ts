@@ -166,11 +166,11 @@ export abstract class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Stops clients, workers and the scheduler. It first waits for the tasks of `fireAndForget`, and for those
-   * that this program's open clients would wait for; see {@linkcode Client.close}. Idempotent.
+   * Stops clients, workers and the scheduler. This program's open clients first refuse new tasks and wait, as
+   * in {@linkcode Client.close}. Then it waits for the tasks of `fireAndForget`. Idempotent.
    *
-   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if an unawaited task failed, or no worker may
-   * run the remaining tasks. The cluster is closed nevertheless.
+   * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if work was lost, as for
+   * {@linkcode Client.close}. The cluster is closed nevertheless.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);

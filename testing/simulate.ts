@@ -110,7 +110,7 @@ async function runOnce(
   const cluster = await TestCluster.start(options);
   try {
     await cluster.run(() => program(cluster));
-    await cluster.close(); // rejects if a task failed that the program did not wait for
+    await cluster.close(); // rejects for a failure that the program never read
     return undefined;
   } catch (error) {
     return { faults: [...cluster.faults], error };

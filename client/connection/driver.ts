@@ -122,11 +122,6 @@ export class Driver {
     return this.#state.commitFailure;
   }
 
-  /** Returns the state of each task that failed. */
-  failures(): readonly KeyState[] {
-    return this.#state.failures();
-  }
-
   /** Whether a key reference is still live: neither released nor cancelled. */
   has(want: KeyRefId): boolean {
     return this.#state.has(want);

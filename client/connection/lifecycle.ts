@@ -23,6 +23,7 @@ export class Lifecycle {
   #owned: Set<Disposable> | undefined = new Set();
   #closing: Promise<void> | undefined;
   #failure: Error | undefined;
+  #acceptsTasks = true;
 
   constructor(
     scheduler: Address,
@@ -59,6 +60,22 @@ export class Lifecycle {
     if (!this.hasEnded) return;
     this.activity.onRefused();
     throw this.#failure ?? this.#closedError();
+  }
+
+  /** @throws {SchedulerClosed} If the session has ended, or closing has begun. */
+  checkAcceptsTasks(): void { // hot: per task
+    this.checkOpen();
+    if (this.#acceptsTasks) return;
+    throw new SchedulerClosed(
+      this.#scheduler,
+      "This client is closing, and takes no new tasks: stop submitting before you close it, or before the " +
+        "task that opened it returns",
+    );
+  }
+
+  /** Refuses new tasks and retries, so that the wait for unfinished tasks ends. Other calls still work. */
+  refuseTasks(): void {
+    this.#acceptsTasks = false;
   }
 
   /**

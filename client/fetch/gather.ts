@@ -9,8 +9,8 @@ import { CancelledError, TaskError } from "../futures/errors.ts";
 import {
   type Future,
   type FutureOwner,
-  markAwaited,
-  markWaitFailed,
+  markRead,
+  markReadFailed,
   ownerOf,
   stateOf,
 } from "../futures/future.ts";
@@ -62,8 +62,7 @@ export async function gather(
     ? valuesUntilFailure(futures, deadline)
     : valuesAfterAll(futures, deadline);
   const values = await fetching.catch((error) => {
-    if (error instanceof TaskError) markAwaited(futures);
-    markWaitFailed(futures);
+    markReadFailed(futures);
     throw error;
   });
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
@@ -102,8 +101,8 @@ async function valuesOfSuccessful(
   deadline: Deadline,
 ): Promise<unknown[]> {
   const hasFailed = (future: Future<unknown>) => future.done() && future.status !== "finished";
+  markRead(futures);
   await waitForAll(futures, deadline);
-  markAwaited(futures);
   for (;;) {
     for (const future of futures.filter(hasFailed)) {
       // Closing a client cancels its tasks; throw instead of skipping them.
@@ -140,8 +139,8 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
     }
   } catch (error) {
     source.stop(error).catch(() => {}); // ignore a failure to stop: the caller gets `error`
-    markWaitFailed(futuresIn(items));
-    reading?.then((step) => markWaitFailed(futuresIn(step.value))).catch(() => {}); // it may lose the race
+    markReadFailed(futuresIn(items));
+    reading?.then((step) => markReadFailed(futuresIn(step.value))).catch(() => {}); // it may lose the race
     throw error;
   }
 }

@@ -24,7 +24,12 @@ async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
   const named: unknown[] = [];
   const platform = { ...systemPlatform, isSimulated: true, clock: { sleep: () => Promise.resolve() } };
   const unawaited = new UnawaitedTasks({ states: () => [], release: () => {} });
-  const owner = { platform, unawaited, drop: () => {} } as unknown as FutureOwner;
+  const owner = {
+    platform,
+    unawaited,
+    failures: { markReceived() {} },
+    drop: () => {},
+  } as unknown as FutureOwner;
   const host = {
     platform,
     routes: {},

@@ -9,7 +9,6 @@ import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { showAs } from "../../internal/inspect.ts";
 import { described } from "../../internal/options/described.ts";
 import { checkArgument, checkOptions, listFrom, type Validators } from "../../runtime/options/options.ts";
-import { StringSet } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import { REASON } from "../../protocol/messages/types/name_validators.ts";
@@ -18,7 +17,7 @@ import type { PrefetchWindow } from "./prefetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
 import type { UnawaitedTasks } from "./unawaited_tasks.ts";
-import { UnobservedFailureLog } from "./unobserved_failures.ts";
+import type { UnreadFailures } from "./unread_failures.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -50,6 +49,10 @@ export interface FutureOwner {
   };
   /** The tasks that the program has not waited for. */
   readonly unawaited: UnawaitedTasks;
+  /** The failures that the program has not read. */
+  readonly failures: UnreadFailures;
+  /** Stops tracking all present tasks: closing neither waits for them, nor rejects for their failures. */
+  abandon(): void;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
   /**
@@ -63,7 +66,7 @@ export interface FutureOwner {
   cancel(states: readonly KeyState[], options: CancelOptions | undefined): Promise<void>;
   /** Runs failed tasks again. */
   retry(states: readonly KeyState[], options: WaitOptions | undefined): Promise<void>;
-  /** The error of a task that failed or was cancelled. */
+  /** Returns the error of a task that failed or was cancelled, which then counts as read. */
   errorOf(state: KeyState): Error;
   /** Releases one Future's reference to its key. */
   drop(state: KeyState): void;
@@ -166,39 +169,12 @@ interface Held {
   state: KeyState | undefined;
 }
 
-/** Keys of the tasks whose errors user code has observed. */
-const observedErrors = new StringSet<Key>();
-const OBSERVED_MAX = 10_000;
-
-/** Records that user code has observed the error of a task. */
-export function markObserved(state: KeyState): void {
-  if (observedErrors.size >= OBSERVED_MAX) observedErrors.clear();
-  observedErrors.add(state.blame?.path[0] ?? state.key);
+/** Records that the outcomes of these tasks reach user code, so that closing does not reject for them. */
+export function markRead(futures: readonly Future<unknown>[]): void {
+  for (const [owner, own] of Map.groupBy(futures, ownerOf)) owner.failures.markRead(own.map(stateOf));
 }
 
-/**
- * Records that a task is running, possibly for a second time. If the task fails again, that counts as a new,
- * unobserved failure, even if user code observed an earlier error of this task or of its input.
- */
-export function noteRun(state: KeyState): void { // hot: per task
-  waitedFor.delete(state);
-  if (observedErrors.size === 0) return;
-  const { key, blame } = state;
-  observedErrors.delete(key);
-  const [culprit] = blame?.path ?? [];
-  if (culprit !== undefined) observedErrors.delete(culprit);
-}
-
-/** Tasks that were awaited together with one that failed. */
-const waitedFor = new WeakSet<KeyState>();
-
-/**
- * Records that user code awaited all these tasks and received one error. The other errors count as handled
- * too, as with `Promise.all`.
- */
-export function markAwaited(futures: readonly Future<unknown>[]): void {
-  for (const future of futures) waitedFor.add(stateOf(future));
-}
+export { markRead as markAwaited };
 
 /**
  * Records that a wait for these Futures has thrown. The program has left the rest of their `map` or graph, or
@@ -206,46 +182,20 @@ export function markAwaited(futures: readonly Future<unknown>[]): void {
  */
 export function markWaitFailed(futures: readonly Future<unknown>[]): void {
   for (const [owner, own] of Map.groupBy(futures, ownerOf)) {
-    if (owner.lifecycle.hasEnded) owner.unawaited.clear();
+    if (owner.lifecycle.hasEnded) owner.abandon();
     else owner.unawaited.markWaitFailed(own.map(stateOf));
   }
 }
 
-const unobservedLogs = new WeakMap<FutureOwner, UnobservedFailureLog>();
-
-/** Logs the error of a failed task, if user code never observed it. */
-export function logUnobserved(owner: FutureOwner, state: KeyState): void {
-  if (state.status !== "error" || waitedFor.has(state) || isObserved(state)) return;
-  markObserved(state);
-  unobservedLogOf(owner).add(state);
-}
-
-function isObserved(state: KeyState): boolean {
-  return observedErrors.has(state.blame?.path[0] ?? state.key);
-}
-
-function unobservedLogOf(owner: FutureOwner): UnobservedFailureLog {
-  const log = unobservedLogs.get(owner) ?? new UnobservedFailureLog(owner.platform.clock);
-  unobservedLogs.set(owner, log);
-  return log;
-}
-
-/**
- * Logs a closing client's unobserved failures, and the counts of suppressed ones. A program that awaits its
- * Futures in order stops at the first error, so errors that are equal to an observed one are only counted.
- */
-export function logLastUnobserved(owner: FutureOwner, failures: readonly KeyState[]): void {
-  const log = unobservedLogOf(owner);
-  for (const state of failures) if (state.status === "error" && isObserved(state)) log.noteReceived(state);
-  for (const state of failures) logUnobserved(owner, state);
-  log.flush();
+/** Like {@linkcode markWaitFailed}, for a read. As with `Promise.all`, one error stands for all others. */
+export function markReadFailed(futures: readonly Future<unknown>[]): void {
+  for (const [owner, own] of Map.groupBy(futures, ownerOf)) owner.failures.markReadFailed(own.map(stateOf));
+  markWaitFailed(futures);
 }
 
 /** Releases Futures that were garbage collected. */
 const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
-  if (state === undefined) return;
-  logUnobserved(owner, state);
-  owner.unawaited.onCollected(state);
+  if (state !== undefined) owner.unawaited.onCollected(state);
 });
 
 /**
@@ -279,7 +229,6 @@ export class Future<out T> implements Disposable {
     this.#owner = owner;
     this.#state = state;
     this.#held = { owner, state };
-    if (!state.ended) noteRun(state);
     // Release the Future when it is garbage collected, except in a simulation: garbage collection would make
     // the run nondeterministic.
     if (owner.platform.isSimulated !== true) forgotten.register(this, this.#held, this);
@@ -304,11 +253,14 @@ export class Future<out T> implements Disposable {
     return keyText(this.#state.key) as Key;
   }
 
-  /** The state that the scheduler reported last; `"cancelled"` after a release. Never blocks. */
+  /**
+   * The state that the scheduler reported last; `"cancelled"` after a release. Never blocks. Seeing a failure
+   * here counts as reading it; see {@linkcode Client.close}.
+   */
   get status(): FutureStatus {
     const status = this.#isReleased ? "cancelled" : this.#state.status;
-    if (status === "error") markObserved(this.#state);
     if (status !== "finished" && this.#state.ended && !this.#isReleased) {
+      this.#owner.failures.markReceived(this.#state);
       this.#owner.unawaited.markAwaited([this.#state]);
     }
     return status;
@@ -334,7 +286,7 @@ export class Future<out T> implements Disposable {
       const [value] = await this.#owner.fetch([this.#state], options);
       return value as T;
     } catch (error) {
-      markWaitFailed([this]);
+      markReadFailed([this]);
       throw error;
     }
   }
@@ -348,11 +300,12 @@ export class Future<out T> implements Disposable {
     checkOptions("Future.exception", options, WAIT_OPTIONS);
     this.#checkHeld();
     const states = [this.#state];
+    this.#owner.failures.markRead(states);
     using deadline = this.#owner.lifecycle.deadline(options, describeTasks(states));
     try {
       return await firstError(this.#owner, states, deadline);
     } catch (error) {
-      markWaitFailed([this]);
+      markReadFailed([this]);
       throw error;
     }
   }
@@ -379,6 +332,7 @@ export class Future<out T> implements Disposable {
    * failed.
    *
    * @throws {CancelledError} If this Future was released.
+   * @throws {SchedulerClosed} If the client is closing or closed.
    */
   async retry(options?: WaitOptions): Promise<void> {
     checkOptions("Future.retry", options, WAIT_OPTIONS);
@@ -402,7 +356,6 @@ export class Future<out T> implements Disposable {
     if (this.#isReleased) return;
     this.#held.state = undefined;
     forgotten.unregister(this);
-    logUnobserved(this.#owner, this.#state);
     this.#owner.drop(this.#state);
     this.#watchers?.forEach((watcher) => watcher());
   }
@@ -439,7 +392,8 @@ showAs(Future.prototype, ({ status, key }) => ({ status, key }));
  * not wait for them; closing a cluster that this program started does. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.fire_and_forget
  *
- * The results are freed when the tasks end. Errors appear in the worker's log.
+ * The results are freed when the tasks end. Errors appear in the worker's log. If the scheduler refuses a
+ * task, closing the client rejects.
  *
  * ```ts
  * import { Client, fireAndForget } from "jsr:@dask/distributed";

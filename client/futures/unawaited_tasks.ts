@@ -8,17 +8,19 @@
 
 import type { KeyState, Siblings } from "../state/key_state.ts";
 
-/** The {@linkcode Siblings} of all tasks that were submitted one by one. It is never left. */
-export const ALONE: Siblings = { isLeft: false };
+/** The {@linkcode Siblings} of all tasks that were submitted one by one. Its marks are never set. */
+export const ALONE: Siblings = newSiblings();
 
-/** Number of failures beyond which those of garbage collected Futures are only logged, to bound memory. */
-const FAILURES_MAX = 1000;
+/** Returns the {@linkcode Siblings} of a new `map` or graph. */
+export function newSiblings(): Siblings {
+  return { isLeft: false, isHandled: false };
+}
 
 /** What {@linkcode UnawaitedTasks} needs from its session. */
 interface Host {
   /** Yields all key references that have Futures. */
   states(): Iterable<KeyState>;
-  /** Releases one Future of each of `states`. */
+  /** Releases one garbage collected Future of each of `states`. */
   release(states: readonly KeyState[]): void;
 }
 
@@ -27,8 +29,6 @@ export class UnawaitedTasks {
   readonly #host: Host;
   /** Pending tasks whose Futures were garbage collected. Each keeps one Future's hold on its key. */
   readonly #orphans = new Set<KeyState>();
-  /** Tasks that failed, or that something other than the program cancelled, in the order of their ends. */
-  readonly #failures = new Set<KeyState>();
   /** Pending tasks that the program put into a dataset, queue or variable. */
   readonly #shared = new Set<KeyState>();
 
@@ -36,7 +36,7 @@ export class UnawaitedTasks {
     this.#host = host;
   }
 
-  /** Records the inputs of a task, as far as waiting for the task will matter to them. */
+  /** Records the inputs of a task, as far as waiting for the task, or reading it, will matter to them. */
   addInputs(state: KeyState, inputs: readonly KeyState[]): void { // hot: per task
     if (inputs.some(needsMark)) state.inputs = inputs.filter(needsMark);
   }
@@ -44,14 +44,12 @@ export class UnawaitedTasks {
   /** Starts tracking a task that the program has a new Future of. */
   add(state: KeyState, siblings: Siblings): void { // hot: per task
     state.siblings = siblings;
-    if (state.ended) this.#end(state);
   }
 
   /** Tracks failed tasks anew, because they run again. */
   addAgain(states: readonly KeyState[]): void {
     for (const state of states) {
-      this.#failures.delete(state);
-      state.isAwaited = false;
+      state.isAwaited = state.isHandled = false;
       state.siblings = ALONE;
     }
   }
@@ -60,18 +58,9 @@ export class UnawaitedTasks {
    * Stops tracking tasks and their transitive inputs: the program waits for them, or has handed them over.
    */
   markAwaited(states: readonly KeyState[]): void {
-    const stack: KeyState[] = []; // not recursive, because chains can be very long
+    if (this.#orphans.size === 0) return walkInputs(states, "isAwaited");
     const unheld: KeyState[] = [];
-    for (const first of states) { // hot: per task
-      for (let state: KeyState | undefined = first; state !== undefined; state = stack.pop()) {
-        state.isAwaited = true;
-        if (this.#failures.size > 0) this.#failures.delete(state);
-        if (this.#orphans.size > 0 && this.#orphans.delete(state)) unheld.push(state);
-        if (state.inputs === undefined) continue;
-        for (const input of state.inputs) stack.push(input);
-        state.inputs = undefined;
-      }
-    }
+    walkInputs(states, "isAwaited", (state) => this.#orphans.delete(state) && unheld.push(state));
     if (unheld.length > 0) this.#host.release(unheld);
   }
 
@@ -91,37 +80,28 @@ export class UnawaitedTasks {
   /** Records that a task was put into a dataset, queue or variable, whose readers get its outcome. */
   markShared(state: KeyState): void {
     if (state.ended) this.markAwaited([state]);
-    else if (needsMark(state)) this.#shared.add(state);
+    else if (!state.isAwaited && needsMark(state)) this.#shared.add(state);
   }
 
   /** Stops tracking all tasks. */
   clear(): void {
     this.markAwaited([...this.#host.states()]);
-    this.#failures.clear();
-  }
-
-  /** Handles the release of a Future by the program. */
-  onReleased(state: KeyState): void { // hot: per task
-    if (this.#failures.size > 0) this.#failures.delete(state);
   }
 
   /** Releases a Future that was garbage collected; if its task is unawaited, only once that has ended. */
   onCollected(state: KeyState): void { // hot: per task
     if (!state.ended && isUnawaited(state) && !this.#orphans.has(state)) this.#orphans.add(state);
-    else this.#dropCollected([state]);
+    else this.#host.release([state]);
   }
 
-  /** Handles tasks that have ended. Returns those among them whose Futures were garbage collected. */
-  onEnded(states: readonly KeyState[]): readonly KeyState[] {
-    const orphans: KeyState[] = [];
-    for (const state of states) { // hot: per task
-      if (!state.ended) continue; // it runs again already
-      if (this.#shared.size > 0 && this.#shared.delete(state)) this.markAwaited([state]);
-      this.#end(state);
-      if (this.#orphans.size > 0 && this.#orphans.delete(state)) orphans.push(state);
+  /** Handles a task that has ended. Returns whether a garbage collected Future of it must be released. */
+  onEnded(state: KeyState): boolean { // hot: per task
+    if (this.#shared.size > 0 && this.#shared.delete(state)) this.markAwaited([state]);
+    if (state.status === "finished") {
+      state.isAwaited = true;
+      state.inputs = undefined;
     }
-    if (orphans.length > 0) this.#dropCollected(orphans);
-    return orphans;
+    return this.#orphans.size > 0 && this.#orphans.delete(state);
   }
 
   /** Returns the unawaited tasks that have not ended. */
@@ -133,22 +113,25 @@ export class UnawaitedTasks {
   shared(): KeyState[] {
     return [...this.#shared];
   }
+}
 
-  /** Returns the unawaited tasks that ended without a result, earliest first. */
-  failures(): KeyState[] {
-    return [...this.#failures].filter(hasFailed);
-  }
-
-  #end(state: KeyState): void { // hot: per task
-    if (state.status === "finished") {
-      state.isAwaited = true;
-      state.inputs = undefined;
-    } else if (hasFailed(state)) this.#failures.add(state);
-  }
-
-  #dropCollected(states: readonly KeyState[]): void {
-    for (const state of states) if (this.#failures.size > FAILURES_MAX) this.#failures.delete(state);
-    this.#host.release(states);
+/** Sets a mark on tasks and on their transitive inputs, and calls `onMarked` with each. */
+// hot: per task
+export function walkInputs(
+  states: readonly KeyState[],
+  mark: "isAwaited" | "isHandled",
+  onMarked?: (state: KeyState) => void,
+): void {
+  const stack: KeyState[] = []; // not recursive, because chains can be very long
+  for (const first of states) {
+    for (let state: KeyState | undefined = first; state !== undefined; state = stack.pop()) {
+      if (mark === "isAwaited") state.isAwaited = true;
+      else state.isHandled = true;
+      onMarked?.(state);
+      if (state.inputs === undefined) continue;
+      for (const input of state.inputs) if (!input[mark]) stack.push(input);
+      if (state.isAwaited && state.isHandled) state.inputs = undefined;
+    }
   }
 }
 
@@ -157,9 +140,6 @@ function isUnawaited({ siblings, isAwaited }: KeyState): boolean {
 }
 
 function needsMark(state: KeyState): boolean {
-  return state.inputs !== undefined || isUnawaited(state);
-}
-
-function hasFailed(state: KeyState): boolean {
-  return state.ended && state.status !== "finished" && !state.isCancelledByProgram && isUnawaited(state);
+  return state.inputs !== undefined ||
+    (state.siblings !== undefined && !(state.isAwaited && state.isHandled));
 }

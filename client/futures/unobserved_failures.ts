@@ -5,6 +5,8 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
+import { StringSet } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
@@ -25,6 +27,8 @@ const PLACES_MAX = 20;
  * failures may have another cause.
  */
 const PERIOD_MS = 60_000;
+/** Maximum number of tasks for which the log remembers that their errors need no further line. */
+const CAUSES_MAX = 10_000;
 /** Matches a frame of a JavaScript or Python stack trace. */
 const FRAME = /^ +(?:at|File) .*/gm;
 
@@ -37,6 +41,8 @@ export class UnobservedFailureLog {
   /** The errors that the program has received, and the number of unobserved failures that repeat one. */
   readonly #received = new Set<string>();
   #repeats = 0;
+  /** Keys of the tasks whose errors were logged or received. Their dependents fail with the same errors. */
+  readonly #causes = new StringSet<Key>();
 
   constructor(clock: Pick<Clock, "now">) {
     this.#clock = clock;
@@ -47,12 +53,26 @@ export class UnobservedFailureLog {
     this.#received.add(textOf(decodeError(exception)));
   }
 
-  /** Logs a failed task, or counts it. */
+  /** Records that a task has just failed. If it raised the error itself, the error is a new one. */
+  noteFailure(state: Pick<KeyState, "key" | "blame">): void {
+    if (causeOf(state) === state.key) this.#causes.delete(state.key);
+  }
+
+  /** Logs no more tasks that fail with the error of this task. */
+  skipCause(state: Pick<KeyState, "key" | "blame">): void {
+    if (this.#causes.size >= CAUSES_MAX) this.#causes.clear();
+    this.#causes.add(causeOf(state));
+  }
+
+  /** Logs a failed task, or counts it, once for all tasks with the same cause. */
   add(
     { key, exception, blame, mapIndex }: Pick<KeyState, "key" | "exception" | "blame"> & {
       readonly mapIndex?: number;
     },
   ): void {
+    const cause = causeOf({ key, blame });
+    if (this.#causes.has(cause)) return;
+    this.skipCause({ key, blame });
     const now = this.#clock.now();
     if (now >= this.#periodEnd) {
       this.flush();
@@ -63,7 +83,7 @@ export class UnobservedFailureLog {
       this.#repeats++;
       return;
     }
-    const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
+    const title = `"${keySplit(keyText(cause))}" with ${info.name}`;
     // Group by stack, not by task name: all anonymous functions are named "lambda".
     const place = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
     const id = this.#kinds.size < PLACES_MAX || this.#kinds.has(place) ? place : title;
@@ -93,6 +113,11 @@ export class UnobservedFailureLog {
     );
     this.#repeats = 0;
   }
+}
+
+/** Returns the key of the task that raised a task's error. */
+function causeOf({ key, blame }: Pick<KeyState, "key" | "blame">): Key {
+  return blame?.path[0] ?? key;
 }
 
 function textOf({ name, message }: { readonly name: string; readonly message: string }): string {

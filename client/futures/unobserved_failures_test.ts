@@ -13,7 +13,7 @@ Deno.test("UnobservedFailureLog counts each distinct stack separately, and logs 
   for (let i = 0; i < 5; i++) assertMatch(add(`load-${i}`), /never checked/);
   assertMatch(add("load-5"), /"load" with RangeError are counted instead of logged/);
   assertEquals(add("other-6"), "");
-  assertMatch(add("load-0", errorReply(new RangeError("no"))), /never checked/);
+  assertMatch(add("load-8", errorReply(new RangeError("no"))), /never checked/);
   now = 60_000;
   assertMatch(add("load-7"), /not logged: 2 of "load" with RangeError\n.*"load-7" failed/);
   assertEquals(captureLog(() => log.flush()), []);

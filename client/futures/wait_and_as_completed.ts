@@ -12,6 +12,7 @@ import {
   futuresOf,
   isFuture,
   isReleased,
+  markRead,
   markWaitFailed,
   ownerOf,
   stateOf,
@@ -38,9 +39,10 @@ export interface DoneAndNotDone<T> {
 }
 
 /**
- * Waits until all of `futures` have ended, or the first of them. A failed task counts as ended. Results stay
- * on the cluster; a result that is lost meanwhile is waited for again. Each call scans all Futures: to handle
- * thousands as they end, use {@linkcode asCompleted}. Source:
+ * Waits until all of `futures` have ended, or the first of them. A failed task counts as ended; read its
+ * error, or {@linkcode Client.close} rejects. Results stay on the cluster; a result that is lost meanwhile is
+ * waited for again. Each call scans all Futures: to handle thousands as they end, use
+ * {@linkcode asCompleted}. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.wait
  *
  * ```ts
@@ -78,9 +80,11 @@ async function waitForEnough<T>(all: Future<T>[], options: WaitForManyOptions): 
     while (ends.count < enough) await ends.next(deadline.signal);
     done = all.filter((future) => future.done());
   } while (done.length < enough);
-  for (const future of done) {
-    const state = stateOf(future); // `future.status` would mark an error as observed
-    if (isReleased(future) || state.status === "cancelled") throw ownerOf(future).errorOf(state);
+  // Not `future.status`, which would count as reading a failure.
+  const cancelled = done.filter((future) => isReleased(future) || stateOf(future).status === "cancelled");
+  if (cancelled[0] !== undefined) {
+    markRead(cancelled);
+    throw ownerOf(cancelled[0]).errorOf(stateOf(cancelled[0]));
   }
   return { done, notDone: all.filter((future) => !future.done()) };
 }

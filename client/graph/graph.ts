@@ -5,7 +5,8 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
+import { type Future, isFuture, isReleased, stateOf } from "../futures/future.ts";
+import { newSiblings } from "../futures/unawaited_tasks.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type CachedGraph, cachedGraph } from "./cached_graph.ts";
 import { absoluteFolder } from "../cache/location.ts";
@@ -105,7 +106,7 @@ export class GraphSubmission {
     const found = new Map<Delayed<unknown>, Future<unknown>>();
     try {
       for (const task of tasks) this.#submitWithInputs(task);
-      const siblings = { isLeft: false };
+      const siblings = newSiblings();
       for (const task of tasks) found.set(task, this.#host.tasks.future(this.#stateOf(task), siblings));
       if (this.#cached !== undefined) {
         holdInputs(this.#host, this.#cached.inputs, found.values().map(stateOf));
@@ -221,7 +222,6 @@ export class GraphSubmission {
       : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
     const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
     const state = submitter.submitPart(fn, args, token, this.#cached?.tasks.get(task));
-    if (!state.ended) noteRun(state);
     if (!submitter.pure || call.handles.some(mayRerun)) {
       const own = planOf(task) as DelayedCall;
       own.key = state.key;

@@ -14,7 +14,7 @@ const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
 /** A host that records the submitted and released tasks. */
 class Host implements SubmitHost {
-  readonly lifecycle = { checkOpen() {}, own: () => () => {}, defer: (act: () => void) => act() };
+  readonly lifecycle = { checkAcceptsTasks() {}, own: () => () => {}, defer: (act: () => void) => act() };
   readonly scheduler = { address: ADDRESS, limits: UNLIMITED, isPython: false, acknowledged: async () => {} };
   readonly tasks = this;
   readonly cacheFolders = { add() {} };

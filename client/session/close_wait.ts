@@ -1,14 +1,17 @@
 /**
  * The wait of `close` for unfinished tasks. It says what it waits for, and gives up if the tasks can never
- * run.
+ * run, or on Ctrl-C.
  */
 
-import type { Clock } from "../../internal/async/clock.ts";
+import process from "node:process";
+import { isMainThread } from "node:worker_threads";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -32,25 +35,40 @@ export interface ClosingWork {
   canGrow(workers: readonly string[]): boolean;
 }
 
+/** Ctrl-C has ended the wait of `close`. The remaining steps of closing must not wait either. */
+export class ClosingInterrupted extends DistributedError {
+  constructor({ kind, known }: ClosingWork) {
+    super("UNAWAITED_TASK", `Ctrl-C interrupted closing, which cancelled ${tasks(known().count)} ${kind}`);
+  }
+}
+
 /**
  * Waits until the tasks have ended, or `cancel` is aborted.
  *
  * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if only tasks are left that no worker may run, and
  * the cluster can't grow.
+ * @throws {ClosingInterrupted} On Ctrl-C. Ending the process instead would lose the exception with which the
+ * program may be leaving an `await using` block. The next Ctrl-C has its usual effect.
  */
 export async function waitWhileClosing(work: ClosingWork, cancel: AbortSignal): Promise<void> {
   const over = new AbortController();
   const signal = AbortSignal.any([cancel, over.signal]);
+  const interruption = Promise.withResolvers<never>();
+  const interrupt = () => interruption.reject(new ClosingInterrupted(work));
+  // A simulated cluster does not wait in real time, and a task is not the program.
+  const isInterruptible = work.clock === systemClock && isMainThread && findTaskServices() === undefined;
+  if (isInterruptible) process.once("SIGINT", interrupt);
   try {
-    await Promise.race([work.ended(signal), supervise(work, signal)]);
+    await Promise.race([work.ended(signal), supervise(work, signal, isInterruptible), interruption.promise]);
   } catch (error) {
     if (!cancel.aborted) throw error;
   } finally {
+    if (isInterruptible) process.off("SIGINT", interrupt);
     over.abort();
   }
 }
 
-async function supervise(work: ClosingWork, signal: AbortSignal): Promise<never> {
+async function supervise(work: ClosingWork, signal: AbortSignal, isInterruptible: boolean): Promise<never> {
   const { clock, kind } = work;
   for (let warnAt = -Infinity;;) {
     await clock.sleep(CHECK_MS, signal);
@@ -73,6 +91,8 @@ async function supervise(work: ClosingWork, signal: AbortSignal): Promise<never>
     const named = found?.examples.length ? reasonsOf(found) : keys.map((key) => `"${key}"`).join(", ");
     logger.warning(
       `Closing waits for ${tasks(count)} ${kind}: ${named || "the scheduler does not answer"}. ` +
+        "An exception of the program may be pending, and appears only after this wait" +
+        `${isInterruptible ? "; Ctrl-C ends the wait and shows it" : ""}. ` +
         "To cancel such tasks instead, use close({ cancel: true })",
     );
   }

@@ -3,6 +3,7 @@
 import { DistributedError } from "../../internal/errors.ts";
 import { checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
+import { revealIfSuppressing } from "../exit/suppressed_errors.ts";
 
 /** Options of {@linkcode Client.close} and {@linkcode Cluster.close}. */
 export interface CloseOptions {
@@ -37,15 +38,17 @@ export class Closer {
   }
 
   /**
-   * Starts closing, or joins the first call. Only the first call gets the error of an unawaited task, so that
+   * Starts closing, or joins the first call. Only the first call gets the error about lost work, so that
    * a program can catch it inside of an `await using` block.
    */
   async close(options: CloseOptions | undefined): Promise<void> {
     checkOptions(this.#method, options, CLOSE_OPTIONS);
     if (options?.cancel === true) this.#cancel.abort();
-    if (this.#closing === undefined) return await (this.#closing = this.#steps(this.#cancel.signal));
-    await this.#closing.catch((error) => {
-      if (!(error instanceof DistributedError && error.code === "UNAWAITED_TASK")) throw error;
+    const isFirst = this.#closing === undefined;
+    await (this.#closing ??= this.#steps(this.#cancel.signal)).catch((error) => {
+      if (!isFirst && error instanceof DistributedError && error.code === "UNAWAITED_TASK") return;
+      if (error instanceof Error) revealIfSuppressing(error);
+      throw error;
     });
   }
 }

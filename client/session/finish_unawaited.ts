@@ -1,8 +1,8 @@
-/** Lets the unawaited tasks of a closing client run to their end, and reports their failures. */
+/** Lets the unawaited tasks of a closing client run to their end, and reports the work that was lost. */
 
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import { StringSet } from "../../internal/collections/string_map.ts";
-import { DistributedError } from "../../internal/errors.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
@@ -18,23 +18,32 @@ const SURVEYED_MAX = 1000;
 const NAMED_MAX = 3;
 
 /**
- * Waits until the client has no pending unawaited task, or `cancel` is aborted. The client stays usable
- * meanwhile, because callbacks of the tasks may submit more.
+ * Makes the client refuse new tasks, and waits until its unawaited tasks have ended, or `cancel` is aborted.
  *
- * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task failed, was cancelled by anything
- * but the program, or can never run. Each failure is reported once.
+ * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task can never run, or if work was lost
+ * without the program knowing. Each loss is reported once.
  */
 export async function finishUnawaited(
   session: Session,
   cancel: AbortSignal = new AbortController().signal,
 ): Promise<void> {
-  const { unawaited } = session.tasks;
+  session.lifecycle.refuseTasks();
   try {
     if (!cancel.aborted) await waitForPending(session, cancel);
-    const failures = cancel.aborted ? [] : unawaited.failures();
-    if (failures[0] !== undefined) throw failureError(session.tasks.errorOf(failures[0]), failures.length);
+    if (!cancel.aborted && session.fireAndForget.isUsed) await session.fireAndForget.confirm(true);
+    const losses = cancel.aborted
+      ? []
+      : [unreadFailures, refusedTasks, incompleteMap].flatMap((find) => find(session) ?? []);
+    if (losses.length === 0) return;
+    const cause = losses.find(({ cause }) => cause !== undefined)?.cause;
+    throw new DistributedError(
+      "UNAWAITED_TASK",
+      losses.map(({ text }) => text).join("\n"),
+      cause === undefined ? {} : { cause },
+    );
   } finally {
-    unawaited.clear();
+    session.tasks.abandon();
+    session.unreadMaps.clear();
   }
 }
 
@@ -99,12 +108,36 @@ async function survey(
   return found && { ...found, count: states.length, unrunnable: states.length };
 }
 
-function failureError(cause: Error, count: number): DistributedError {
-  const which = count === 1 ? "failed:" : "failed. The first:";
-  return new DistributedError(
-    "UNAWAITED_TASK",
-    `${tasks(count)} that the program did not wait for ${which} ${cause.name}: ${cause.message}\n` +
-      "To handle such errors, wait for the Futures; to ignore them, release the Futures",
-    { cause },
-  );
+/** One kind of lost work, for the error of `close`. */
+interface Loss {
+  readonly text: string;
+  readonly cause: unknown;
+}
+
+function unreadFailures(session: Session): Loss | undefined {
+  const { count, first } = session.tasks.failures.summary();
+  if (count === 0) return undefined;
+  const cause = first && session.tasks.errorOf(first);
+  const which = count === 1 ? "its error" : "their errors";
+  const example = cause === undefined
+    ? ", which the log has"
+    : `${count === 1 ? "" : ". The first"}: ${cause.name}: ${cause.message}`;
+  const text = `${tasks(count)} failed, and the program never read ${which}${example}\n` +
+    "To handle such errors, read them with result(), exception() or gather(); to ignore them, release the Futures";
+  return { text, cause };
+}
+
+function refusedTasks(session: Session): Loss | undefined {
+  const refused = session.fireAndForget.takeRefused();
+  if (refused === undefined) return undefined;
+  const cause = session.tasks.errorOf(refused.first);
+  return { text: `${tasks(refused.count)} of fireAndForget will not run: ${cause.message}`, cause };
+}
+
+function incompleteMap({ unreadMaps: [map] }: Session): Loss | undefined {
+  if (map === undefined) return undefined;
+  const cause = map.whyIncomplete();
+  const text = `A map over an async iterable did not submit all of its elements: ${messageOf(cause)}\n` +
+    "Loop over its Futures, or gather them, before closing";
+  return { text, cause };
 }

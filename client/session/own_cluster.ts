@@ -3,7 +3,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import { waitWhileClosing } from "./close_wait.ts";
+import { ClosingInterrupted, waitWhileClosing } from "./close_wait.ts";
 import { finishUnawaited } from "./finish_unawaited.ts";
 import type { Session } from "./session.ts";
 
@@ -69,12 +69,17 @@ export class OwnCluster {
     beforeStop?: () => Promise<unknown>,
   ): Promise<void> {
     const finish = (session: Session) =>
-      finishUnawaited(session, cancel).finally(() => cancel.aborted || session.fireAndForget.confirm());
+      finishUnawaited(session, cancel).catch(async (error) => {
+        if (!(error instanceof ClosingInterrupted)) await session.fireAndForget.confirm();
+        throw error;
+      });
+    const finished = await Promise.allSettled(Array.from(this.#sessions, finish));
+    const isInterrupted = finished.some((end) => "reason" in end && end.reason instanceof ClosingInterrupted);
     const ends = [
-      ...await Promise.allSettled(Array.from(this.#sessions, finish)),
+      ...finished,
       // Close the clients now, because the tasks that they have left may occupy all threads.
       ...await Promise.allSettled([closeClients()]),
-      ...await Promise.allSettled([cancel.aborted || this.#finishFireAndForget(cancel)]),
+      ...await Promise.allSettled([cancel.aborted || isInterrupted || this.#finishFireAndForget(cancel)]),
       ...await Promise.allSettled([beforeStop?.()]),
       ...await Promise.allSettled([this.#roles.close()]),
     ];

@@ -30,9 +30,9 @@ import { SchedulerClient } from "../connection/scheduler_client.ts";
 import { reportErrorExit } from "../exit/exit_report.ts";
 import { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { WorkerRoutes } from "../fetch/worker_routes.ts";
-import { logLastUnobserved } from "../futures/future.ts";
 import { Watchers } from "../futures/watchers.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
+import type { UnreadMap } from "../streams/map_stream.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SharedTasks } from "../submit/shared_tasks.ts";
 import { SubmitSpans } from "../submit/tracing.ts";
@@ -70,6 +70,8 @@ export class Session {
   readonly sharedTasks: SharedTasks = new SharedTasks();
   /** Creates tracing spans for submitted tasks; undefined if tracing is off. */
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
+  /** The async maps that have failed or still read their sources, and that the program never looped over. */
+  readonly unreadMaps: Set<UnreadMap> = new Set();
   /** The local cache folders in use. */
   readonly cacheFolders: UnsharedFolders;
   /** Whether more workers than those with these names may come. A cluster of this program replaces it. */
@@ -154,7 +156,7 @@ export class Session {
   /** Fails all waits and later calls. The client stays registered, with its leases, until it is closed. */
   halt(reason: string): void {
     if (!this.lifecycle.needsConnection) return;
-    this.tasks.unawaited.clear();
+    this.tasks.abandon();
     this.#driver.handle([{ op: "flush" }]);
     this.#fail(reason);
     this.lifecycle.stop();
@@ -219,7 +221,7 @@ export class Session {
     reconnector.connection.stopHeartbeats();
     lifecycle.stop();
     await reconnector.pending;
-    logLastUnobserved(this.tasks, this.#driver.failures());
+    this.tasks.failures.clear();
     if (lifecycle.failure === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     // Invalidate this client's leases before the graceful close hands its locks to other clients.
     lifecycle.disposeOwned();

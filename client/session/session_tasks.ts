@@ -20,20 +20,15 @@ import { follow, type FollowHost } from "../fetch/progress_feed.ts";
 import type { ResultFetcher } from "../fetch/result_fetcher.ts";
 import { TaskValues } from "../fetch/task_values.ts";
 import { CancelledError } from "../futures/errors.ts";
-import {
-  type CancelOptions,
-  type Future,
-  logUnobserved,
-  makeFuture,
-  markObserved,
-  noteRun,
-} from "../futures/future.ts";
+import { type CancelOptions, type Future, makeFuture } from "../futures/future.ts";
 import type { PrefetchWindow } from "../futures/prefetch_window.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
 import type { Watchers } from "../futures/watchers.ts";
 import { taskError } from "../futures/task_error.ts";
 import type { TaskRegistry } from "../futures/task_registry.ts";
 import { UnawaitedTasks } from "../futures/unawaited_tasks.ts";
+import { UnobservedFailureLog } from "../futures/unobserved_failures.ts";
+import { UnreadFailures } from "../futures/unread_failures.ts";
 import { describeTasks, type KeyState, type Siblings } from "../state/key_state.ts";
 import type { Announce, FunctionBody } from "../state/stimulus.ts";
 import type { FireAndForget } from "./fire_and_forget.ts";
@@ -56,8 +51,9 @@ export class SessionTasks implements TaskRegistry {
   readonly scheduler: SchedulerClient;
   readonly unawaited: UnawaitedTasks = new UnawaitedTasks({
     states: () => this.#driver.states(),
-    release: (states) => this.release(states),
+    release: (states) => this.#releaseCollected(states),
   });
+  readonly failures: UnreadFailures;
   readonly #driver: Driver;
   readonly #fireAndForget: FireAndForget;
   readonly #commOptions: CommOptions;
@@ -71,6 +67,7 @@ export class SessionTasks implements TaskRegistry {
     this.lifecycle = lifecycle;
     this.scheduler = scheduler;
     this.#driver = driver;
+    this.failures = new UnreadFailures(() => driver.states(), new UnobservedFailureLog(platform.clock));
     this.#fireAndForget = parts.fireAndForget;
     this.#commOptions = parts.commOptions;
     const host = this.#host = { platform, lifecycle, scheduler, tasks: this };
@@ -80,7 +77,19 @@ export class SessionTasks implements TaskRegistry {
 
   /** Handles tasks that have ended, before their watchers are called. */
   onEnded(states: readonly KeyState[]): void {
-    for (const orphan of this.unawaited.onEnded(states)) logUnobserved(this, orphan);
+    const orphans: KeyState[] = [];
+    for (const state of states) { // hot: per task
+      if (!state.ended) continue; // it runs again already
+      this.#fireAndForget.onEnded(state);
+      this.failures.onEnded(state);
+      if (this.unawaited.onEnded(state)) orphans.push(state);
+    }
+    if (orphans.length > 0) this.#releaseCollected(orphans);
+  }
+
+  abandon(): void {
+    this.failures.clear();
+    this.unawaited.clear();
   }
 
   get(key: Key): KeyState | undefined {
@@ -124,16 +133,24 @@ export class SessionTasks implements TaskRegistry {
 
   future<T>(state: KeyState, siblings?: Siblings): Future<T> {
     this.lifecycle.activity.calls++;
-    if (siblings !== undefined) this.unawaited.add(state, siblings);
+    if (siblings !== undefined) {
+      this.unawaited.add(state, siblings);
+      if (state.ended) this.onEnded([state]);
+    }
     return makeFuture<T>(this, state);
   }
 
   release(states: readonly KeyState[]): void {
-    this.#driver.handle([{ op: "release", keyRefs: states }]);
+    this.#driver.handle([{ op: "release", keyRefs: this.#fireAndForget.holdBack(states) }]);
+  }
+
+  #releaseCollected(states: readonly KeyState[]): void {
+    for (const state of states) this.failures.onCollected(state);
+    this.release(states);
   }
 
   drop(state: KeyState): void { // hot: per task
-    this.unawaited.onReleased(state);
+    this.failures.onReleased(state);
     this.release([state]);
   }
 
@@ -162,7 +179,8 @@ export class SessionTasks implements TaskRegistry {
   }
 
   runToEnd(states: readonly KeyState[]): void {
-    this.#fireAndForget.add(states.map(({ key }) => key));
+    this.#fireAndForget.add(states);
+    this.failures.markRead(states);
     this.unawaited.markAwaited(states);
   }
 
@@ -178,7 +196,7 @@ export class SessionTasks implements TaskRegistry {
   }
 
   async retry(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
-    states.forEach(noteRun);
+    if (states.some(({ status }) => status === "error")) this.lifecycle.checkAcceptsTasks();
     const { retrying } = this.#driver.handle([{ op: "retry", keyRefs: states }]);
     if (retrying.length === 0) return;
     this.unawaited.addAgain(retrying);
@@ -232,12 +250,13 @@ export class SessionTasks implements TaskRegistry {
   }
 
   fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: PrefetchWindow): Promise<unknown[]> {
+    this.failures.markRead(states);
     return this.#values.fetch(states, wait, ahead);
   }
 
   errorOf(state: KeyState): Error {
+    this.failures.markReceived(state);
     if (state.status === "error") {
-      markObserved(state);
       return taskError(state.key, decodeError(state.exception), state.blame, state.mapIndex);
     }
     if (isKeyInUse(state.reason)) {
@@ -260,6 +279,10 @@ export class SessionTasks implements TaskRegistry {
     this.lifecycle.checkOpen();
     using deadline = this.lifecycle.deadline(options, describeTasks(states));
     const commOptions = this.scheduler.isPython ? undefined : this.#commOptions;
-    yield* follow(this.#host, states, { ...how, commOptions, signal: deadline.signal });
+    for await (const report of follow(this.#host, states, { ...how, commOptions, signal: deadline.signal })) {
+      // Reports have a connection of their own. The Futures must know of a failure before the program does.
+      if (report.status === "error" && commOptions !== undefined) await this.scheduler.caughtUp(deadline);
+      yield report;
+    }
   }
 }

@@ -163,13 +163,14 @@ export function unlessClosed(error: unknown): void {
 }
 
 /**
- * Returns the key of a Future that is about to be shared, and notes that its client need not wait for it.
+ * Returns the key of a Future that is about to be shared, and hands its outcome over to the readers.
  *
  * @throws {TypeError} If the Future was released, or belongs to another cluster.
  */
 export function sharedKey({ scheduler }: SharedHost, future: Future<unknown>): Key {
   const reason = whyUnusable(future, scheduler.address);
   if (reason !== undefined) throw wrongArgument(`Cannot share the Future "${future.key}": ${reason}`);
+  ownerOf(future).failures.markRead([stateOf(future)]);
   ownerOf(future).unawaited.markShared(stateOf(future));
   return keyOfFuture(future);
 }

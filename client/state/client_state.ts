@@ -168,13 +168,6 @@ export class ClientState {
     return this.#current(keyRef) !== undefined;
   }
 
-  /** Returns the newest key reference of each failed task. */
-  failures(): KeyState[] {
-    return Array.from(this.#keys.keys(), (key) => this.get(key)).filter((state) =>
-      state?.status === "error"
-    ) as KeyState[];
-  }
-
   /** Yields all live key references. */
   *keyRefs(): Generator<KeyState, undefined> {
     for (const record of this.#keys.values()) yield* record.keyRefs;
@@ -798,6 +791,7 @@ export class ClientState {
     const record = new KeyRecord(first.key, first.since);
     record.last = last;
     record.lastAwaited = first.record.lastAwaited;
+    record.lastHandled = first.record.lastHandled;
     record.inputs = first.record.inputs;
     record.keyRefs = keyRefs;
     for (const keyRef of keyRefs) keyRef.record = record;

@@ -22,6 +22,8 @@ export interface KeyRefId {
 export interface Siblings {
   /** Whether a wait for one of them has thrown, so that the program is no longer interested in the rest. */
   isLeft: boolean;
+  /** Whether a read of one of them has thrown, which counts as reading the failures of the rest. */
+  isHandled: boolean;
 }
 
 /**
@@ -50,13 +52,15 @@ export interface KeyState extends KeyRefId {
   /** Whether this client's program caused the cancellation: by `cancel`, a signal or a release. */
   readonly isCancelledByProgram: boolean;
   /**
-   * Undefined unless the program got a Future of this reference by submitting the task. Like the next two
-   * fields, it belongs to `client/futures/unawaited_tasks.ts`; the state machine does not use it.
+   * Undefined unless the program got a Future of this reference by submitting the task. Like the next three
+   * fields, it belongs to `client/futures/`; the state machine does not use it.
    */
   siblings: Siblings | undefined;
   /** Whether the program has waited for the task. Setting it applies to all present references to the key. */
   isAwaited: boolean;
-  /** The inputs that count as awaited once this task does. All references to the key share them. */
+  /** Whether a failure of the task needs no report, as after a read. Setting it applies likewise. */
+  isHandled: boolean;
+  /** The inputs that inherit those two marks from this task. All references to the key share them. */
   inputs: readonly KeyState[] | undefined;
   /**
    * A hash of everything that determines the result, if there is one (`client/submit/content_keys.ts`). The
@@ -151,6 +155,14 @@ export class KeyRef implements KeyState {
     this.record.lastAwaited = isAwaited ? (this.record.newest ?? this).want : -1;
   }
 
+  get isHandled(): boolean {
+    return this.want <= this.record.lastHandled;
+  }
+
+  set isHandled(isHandled: boolean) {
+    this.record.lastHandled = isHandled ? (this.record.newest ?? this).want : -1;
+  }
+
   get inputs(): readonly KeyState[] | undefined {
     return this.record.inputs;
   }
@@ -199,6 +211,8 @@ export class KeyRecord {
   isCancelledByProgram = false;
   /** Number of the newest reference that existed when the program last waited for the task. */
   lastAwaited = -1;
+  /** Likewise, for {@linkcode KeyState.isHandled}. */
+  lastHandled = -1;
   inputs: readonly KeyState[] | undefined = undefined;
 
   constructor(key: Key, since: number) {

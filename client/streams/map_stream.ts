@@ -17,9 +17,21 @@ interface End {
   readonly error?: unknown;
 }
 
+/** An async `map` whose Futures the program has not asked for, so that no loop gets its error. */
+export interface UnreadMap {
+  /** Returns why not all of its elements have become tasks. */
+  whyIncomplete(): unknown;
+}
+
+/** What a {@linkcode MapStream} needs from its client. */
+interface MapHost extends StreamHost {
+  /** The maps that closing reports, because they have failed or still read their sources. */
+  readonly unreadMaps: Set<UnreadMap>;
+}
+
 /** Futures of tasks, in the order of their arguments. */
-export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined> {
-  readonly #host: StreamHost;
+export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>, UnreadMap {
+  readonly #host: MapHost;
   readonly #sources: IterableReader<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
   readonly #backpressure: UploadBackpressure;
@@ -36,7 +48,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
    * @param signal Fails the stream with its reason, even while the stream waits for arguments.
    */
   constructor(
-    host: StreamHost,
+    host: MapHost,
     iterables: Iterables,
     submit: (row: readonly unknown[]) => Future<T>,
     backpressure: UploadBackpressure,
@@ -45,10 +57,16 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     this.#host = host;
     this.#submit = submit;
     this.#backpressure = backpressure;
+    host.unreadMaps.add(this);
     void this.#run(iterables, signal);
   }
 
+  whyIncomplete(): unknown {
+    return this.#end?.error ?? new Error("its source had not ended when the client began to close");
+  }
+
   async next(): Promise<IteratorResult<Future<T>, undefined>> {
+    this.#host.unreadMaps.delete(this);
     const turn = this.#readers.enter();
     if (turn !== undefined) await turn;
     while (this.#ready.length === 0 && this.#end === undefined) {
@@ -106,7 +124,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
       this.#finish({});
     } catch (error) {
       await this.#stopSources(error).catch(() => {}); // ignore a failure to stop: the loop gets `error`
-      this.#finish({ error });
+      this.#finish({ error }, signal?.aborted !== true);
     }
   }
 
@@ -116,7 +134,9 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     for (const source of this.#sources) source.stop(error).catch(() => {});
   }
 
-  #finish(end: End): void {
+  /** @param isLoss Whether elements were dropped although the program did not ask for that. */
+  #finish(end: End, isLoss = false): void {
+    if (!isLoss) this.#host.unreadMaps.delete(this);
     this.#end ??= end;
     this.#stopListening?.();
     this.#change.notify();

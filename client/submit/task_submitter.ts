@@ -17,12 +17,12 @@ import { extractFutures, type Refusal } from "./arguments.ts";
 import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
-import { ALONE } from "../futures/unawaited_tasks.ts";
+import { ALONE, newSiblings } from "../futures/unawaited_tasks.ts";
 import { Cancellation, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { argumentsToSend } from "../connection/inproc_payload_copies.ts";
 import type { SharedTasks } from "./shared_tasks.ts";
 import type { LargeArguments } from "./large_arguments.ts";
-import { MapStream } from "../streams/map_stream.ts";
+import { MapStream, type UnreadMap } from "../streams/map_stream.ts";
 import { pack, type PackedArguments, repack, sizeOf } from "./packed_arguments.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "../python/python_task.ts";
 import {
@@ -78,8 +78,9 @@ export interface LinkedArguments {
 export interface SubmitHost {
   /** Clock, and the source of random keys. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  readonly lifecycle: Pick<Lifecycle, "checkOpen" | "own" | "defer">;
+  readonly lifecycle: Pick<Lifecycle, "checkOpen" | "checkAcceptsTasks" | "own" | "defer">;
   readonly scheduler: Pick<SchedulerClient, "address" | "limits" | "isPython" | "acknowledged">;
+  readonly unreadMaps: Set<UnreadMap>;
   readonly tasks: Pick<TaskRegistry, "get" | "submit" | "desire" | "future" | "release" | "watch" | "abort">;
   /** Whether payloads must be copied, because the cluster runs in this process. */
   readonly sharesMemory: boolean;
@@ -214,7 +215,7 @@ export class TaskSubmitter {
     checkArgument("Client.map", "fn", fn, FUNCTION);
     if (this.#key !== undefined) checkArgument("Client.map", "key", this.#key, KEY_PREFIX);
     const body = this.#bodyOf(fn);
-    const siblings: Siblings = { isLeft: false };
+    const siblings = newSiblings();
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const backpressure = new UploadBackpressure(this.#host.scheduler);
@@ -249,7 +250,7 @@ export class TaskSubmitter {
   }
 
   #checkOpen(): void { // hot: per task
-    this.#host.lifecycle.checkOpen();
+    this.#host.lifecycle.checkAcceptsTasks();
     this.#cancellation?.signal.throwIfAborted();
   }
 

@@ -76,7 +76,7 @@ Deno.test("A client that closes logs unobserved failures, once for all their dep
     const seen = client.submit(fail, "seen");
     await wait([next]);
     await seen.exception();
-    await client.close();
+    await client.close({ cancel: true });
   }
   const told = log.lines.filter((line) => line.includes("never checked its Future"));
   assertEquals(told.length, 1, told.join("\n"));
@@ -155,7 +155,7 @@ Deno.test("A client logs the first unobserved failures of each kind, and counts 
   const dependents = client.map((x: unknown) => x, futures); // they are not failures of their own
   await wait(dependents);
   for (const future of futures.slice(0, 10)) future.release();
-  await client.close();
+  await client.close({ cancel: true });
   const told = log.lines.filter((line) => line.includes("never checked its Future"));
   assertEquals(told.map((line) => line.match(/\w+Error/)?.[0]), [
     ...Array(5).fill("RangeError"),

@@ -105,7 +105,7 @@ Deno.test("A closing client only counts failures that are equal to one that the 
   const futures = cluster.client.map((_: number) => new (class Amount {})(), [1, 2, 3, 4]);
   await wait(futures);
   await futures[0]?.exception();
-  await cluster.client.close();
+  await cluster.client.close({ cancel: true });
   const text = log.lines.join("\n");
   assertNotMatch(text, /never checked/);
   assertMatch(text, /Further tasks failed with an error that the program has already received: 3$/m);

@@ -3,7 +3,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { MapStream } from "../../client/streams/map_stream.ts";
-import type { StreamHost } from "../../client/streams/iterable_reader.ts";
 import { UploadBackpressure } from "../../client/streams/upload_backpressure.ts";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
@@ -110,9 +109,10 @@ Deno.test("Streams that share a signal share one abort listener, because adding 
 Deno.test("An element of a map over a stream wakes one of many readers, not all", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   let waits = 0;
-  const host: StreamHost = {
+  const host = {
     platform: systemPlatform,
     lifecycle: { checkOpen: () => {}, own: () => (waits++, () => {}) },
+    unreadMaps: new Set<never>(),
   };
   const numbers = Array.from({ length: 200 }, (_, i) => i);
   const futures = cluster.client.map(inc, numbers);

@@ -9,6 +9,7 @@ import {
   fireAndForget,
   LocalCluster,
   progress,
+  SchedulerClosed,
   Security,
   TaskError,
   TimeoutError,
@@ -83,11 +84,38 @@ Deno.test("Client.close and unawaited tasks", async (t) => {
     assert(line.includes(key), line);
   });
 
-  await step("close waits for tasks that callbacks submit meanwhile", async (client) => {
+  await step("close refuses new tasks and retries, and lets subtasks run", async (client) => {
     using table = new Table();
-    client.submit(save, table.folder, 1).addDoneCallback(() => client.submit(save, table.folder, 2));
-    await table.openWhile(() => client.close());
-    assertEquals(table.rows, [1, 2]);
+    const failed = client.submit(fail);
+    await failed.exception();
+    client.submit(async (folder: string) => {
+      while (!await Deno.stat(`${folder}/gate`).catch(() => false)) {
+        await new Promise((go) => setTimeout(go, 10));
+      }
+      (await workerClient()).submit((path: string) => Deno.writeTextFile(path, "1\n"), `${folder}/rows`);
+    }, table.folder);
+    await table.openWhile(async () => {
+      const closing = client.close();
+      const calls = [
+        () => client.submit(pass),
+        () => client.with({ priority: 1 }).map(pass, [1]),
+        () => client.compute(delayed(pass)()),
+        () => client.mapStream(pass, [1]).next(),
+        () => client.actor(() => ({})),
+        () => failed.retry(),
+      ];
+      for (const call of calls) await assertRejects(async () => await call(), SchedulerClosed, "is closing");
+      await closing;
+    });
+    assertEquals(table.rows, [1]);
+  });
+
+  await step("close ends although each task's callback submits the next", async (client) => {
+    const refusal = Promise.withResolvers<unknown>();
+    const next = () => Promise.try(() => client.submit(pass).addDoneCallback(next)).catch(refusal.resolve);
+    next();
+    await client.close();
+    assertInstanceOf(await refusal.promise, SchedulerClosed);
   });
 
   await step("close rejects once for a failure, after the other tasks have run", async (client) => {
@@ -98,20 +126,28 @@ Deno.test("Client.close and unawaited tasks", async (t) => {
     const { cause, message } = await rejection(client.close());
     assertInstanceOf(cause, TaskError);
     assertInstanceOf(cause, RangeError);
-    assertMatch(message, /^1 task that the program did not wait for failed: RangeError: .*no such account/);
+    assertMatch(
+      message,
+      /^1 task failed, and the program never read its error: RangeError: .*no such account/,
+    );
     assertEquals(table.rows, [1, 2]);
     await client.close();
   });
 
   await step("every kind of wait counts, also for the inputs", async (client) => {
-    const failing = () => client.submit(pass, client.submit(pass, client.submit(fail), client.submit(fail)));
-    await assertRejects(() => failing().result(), RangeError);
-    await failing().exception();
-    await client.gather([failing()], { errors: "skip" });
-    await wait([failing()]);
-    await Array.fromAsync(asCompleted([failing()]));
-    await progress([failing()], { terminal: false });
-    await assertRejects(() => delayed(pass)(delayed(pass)(failing())).compute(), RangeError);
+    const stuck = () =>
+      client.submit(pass, client.submit(pass, client.with({ workers: ["nobody"] }).submit(pass)));
+    const brief = { timeout: 1 };
+    const waits = [
+      () => stuck().result(brief),
+      () => stuck().exception(brief),
+      () => client.gather([stuck()], { ...brief, errors: "skip" }),
+      () => wait([stuck()], brief),
+      () => asCompleted([stuck()], brief).next(),
+      () => progress([stuck()], { ...brief, terminal: false }),
+      () => delayed(pass)(delayed(pass)(stuck())).compute(brief),
+    ];
+    for (const call of waits) await assertRejects(call, TimeoutError);
     await client.close();
   });
 
@@ -327,24 +363,33 @@ Deno.test("Programs with unawaited tasks", async (t) => {
     await process.line(/Closing waits for 1 task of fireAndForget/);
     table.open();
     assertEquals([(await process.ended).code, table.rows], [1, [1]]);
-    assertMatch(process.stderr, /Uncaught.*did not wait for failed: RangeError/);
+    assertMatch(process.stderr, /Uncaught.*never read its error: RangeError/);
   });
 
-  await t.step("Ctrl-C ends a program that waits in close", async () => {
-    await using process = new TestProcess({ command: program(`client.submit(${endless});`) });
+  await t.step("Ctrl-C during the wait shows the program's exception, and skips later waits", async () => {
+    await using process = new TestProcess({
+      command: program(`
+        fireAndForget(client.submit(${endless}));
+        client.submit(${endless});
+        throw new RangeError(["no", "title"].join(" "));`),
+    });
+    await process.line(/Closing waits .* An exception of the program may be pending.* Ctrl-C/);
+    process.kill("SIGINT");
+    assertEquals((await process.ended).code, 1);
+    assertMatch(process.stderr, /RangeError: no title.*Ctrl-C interrupted closing, which cancelled 1 task/s);
+  });
+
+  await t.step("Ctrl-C makes close reject, and the next one ends the program", async () => {
+    await using process = new TestProcess({
+      command: program(`
+        fireAndForget(client.submit(${endless}));
+        await client.close().catch((error) => console.error("caught", error.code));
+        setInterval(() => {}, 1000);`),
+    });
     await process.line(/Closing waits/);
+    process.kill("SIGINT");
+    await process.line(/caught UNAWAITED_TASK/);
     process.kill("SIGINT");
     assertEquals((await process.ended).signal, "SIGINT");
   });
-});
-
-Deno.test("A client is warned if the key of its fireAndForget task is in use", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
-  const first = cluster.client.with({ key: "save" }).submit(pass, 1);
-  await first.result();
-  using log = new LogWatch();
-  await using other = await cluster.connect();
-  fireAndForget(other.with({ key: "save" }).submit(pass, 2));
-  await other.close();
-  assertMatch(log.lines.join("\n"), /Tasks of fireAndForget will not run: .*"save" is in use/);
 });
