@@ -9,6 +9,7 @@ import {
   TimeoutError,
   workerClient,
 } from "../../mod.ts";
+import { Config } from "../../runtime/config/config.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { captureLog } from "../support/logs.ts";
@@ -257,46 +258,25 @@ Deno.test("A client that does not connect to workers calls its actors through th
   await assertRejects(() => counter.exit(), ActorLostError);
 });
 
-/** An actor that names its thread, and can leave things behind in it. */
-class Visitor {
-  thread(): string {
-    return (globalThis as { id?: string }).id ??= crypto.randomUUID();
-  }
-  leaveTimer(): void {
-    setInterval(() => {}, 1000);
-  }
-  leaveSocket(): void {
-    Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  }
-  async leaveDatabase(): Promise<void> {
-    new (await import("node:sqlite")).DatabaseSync(":memory:");
-  }
-  leaveFile(): void {
-    process.getBuiltinModule("fs").openSync(Deno.execPath(), "r");
-  }
-  leaveWorker(): void {
-    new Worker("data:text/javascript,", { type: "module" });
-  }
+for (const ownThreads of [1, 0]) {
+  const kind = ownThreads === 0 ? "shared" : "dedicated";
+  Deno.test(`A ${kind} thread ends with its last actor, and so do its unref'd timers`, async () => {
+    await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
+    await cluster.addWorker({
+      config: new Config().with({ "distributed.worker.actor-threads": ownThreads }),
+    });
+    const visitor = () => {
+      const thread = globalThis as { timer?: unknown };
+      const foundTimer = "timer" in thread;
+      thread.timer = setInterval(() => {}, 10).unref();
+      return { foundTimer: () => foundTimer };
+    };
+    for (let i = 0; i < 4; i++) {
+      {
+        using actor = await cluster.client.actor(visitor);
+        assertEquals(await actor.foundTimer(), false);
+      }
+      while (Object.values(await cluster.client.hasWhat()).flat().length > 0);
+    }
+  });
 }
-
-Deno.test("Client.actor reuses the threads of disposed actors, unless they may have left something open", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
-  const visit = async (leave?: Exclude<keyof Visitor, "thread">) => {
-    using actor = await cluster.client.actor(Visitor);
-    if (leave !== undefined) await actor[leave]();
-    return await actor.thread();
-  };
-  const spoiled: string[] = [];
-  for (const leave of ["leaveTimer", "leaveSocket", "leaveDatabase", "leaveFile", "leaveWorker"] as const) {
-    spoiled.push(await visit(leave));
-  }
-  assertEquals(new Set(spoiled).size, spoiled.length);
-  const seen = new Set<string>();
-  for (let reuses = 0; reuses < 10;) { // on a busy machine, an empty thread may end before the next actor
-    const thread = await visit();
-    assert(!spoiled.includes(thread), "An actor got a thread in which another had left something");
-    assert(seen.size < 50, "Threads are not reused");
-    if (seen.has(thread)) reuses++;
-    seen.add(thread);
-  }
-});

@@ -1,9 +1,11 @@
 /**
  * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
- * MB and 0.1 s to start, so further actors share threads, and an empty thread is kept for the next actor.
+ * MB and 0.1 s to start, so further actors share threads. A thread ends with its last actor, because Deno can't
+ * tell whether an actor has left timers, listeners or open files in it.
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
+import { onAbort } from "../../internal/async/abort.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
@@ -26,8 +28,10 @@ export const ACTORS_PER_THREAD = 500;
  * timeout keeps running while other constructors use the thread.
  */
 const CONSTRUCTIONS_MAX = 16;
-/** Milliseconds that an empty thread is kept for new actors. */
-const IDLE_MS = 1000;
+/** Milliseconds that a thread gets to remove its last actor. A timer may be blocking it. */
+const DROP_MS = 1000;
+/** Milliseconds between two checks of whether an empty thread can end. */
+const POLL_MS = 10;
 
 /**
  * Returns the default number of actors that get a dedicated thread, given the worker's task executor.
@@ -193,13 +197,10 @@ export class ActorThreads {
   readonly #programs: Programs;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
-  /** Dedicated threads in which the last actor has left nothing. */
-  readonly #vacant = new Set<ActorThread>();
-  /** Empty threads, each with the function that cancels its close timer. */
-  readonly #idle = new Map<ActorThread, () => void>();
   readonly #ending = new AsyncTaskGroup({
     onError: (error) => logger.error(`Failed to close an actor thread: ${messageOf(error)}`),
   });
+  readonly #closed = new AbortController();
   #hasWarned = false;
 
   constructor(parts: ActorThreadsParts) {
@@ -210,21 +211,11 @@ export class ActorThreads {
   /** Assigns a thread to the actor that `request` constructs. */
   join({ key, permissions, program = NO_PROGRAM }: ExecutionRequest): ActorThread {
     this.#programs.note(program);
-    const { ownThreads } = this.#parts;
     // Permissions apply to a whole process, so an actor with its own permissions cannot share one.
-    const thread = permissions !== undefined
-      ? this.#start(this.#own)
-      : this.#ownInUse < ownThreads
-      ? this.#vacant.values().find((thread) => thread.takes(key)) ?? this.#start(this.#own)
-      : this.#toShare(key);
-    this.#cancelClose(thread);
+    const isDedicated = permissions !== undefined || this.#own.size < this.#parts.ownThreads;
+    const thread = isDedicated ? this.#start(this.#own) : this.#toShare(key);
     thread.join(program);
     return thread;
-  }
-
-  /** Number of dedicated threads that have an actor. */
-  get #ownInUse(): number {
-    return this.#own.size - this.#idle.keys().filter(({ isShared }) => !isShared).toArray().length;
   }
 
   #toShare(key: Key): ActorThread {
@@ -247,31 +238,36 @@ export class ActorThreads {
   }
 
   /**
-   * Removes an actor from its thread. An empty thread is stopped after a delay. A dedicated one is stopped at
-   * once unless it is vacant, so that no actor's timers, files or sockets outlive it there.
+   * Removes an actor from its thread, and stops the thread if that was the last one.
    *
-   * @param isVacant Resolves to whether the thread has removed the actor, and nothing of it is left.
+   * @param isDropping Whether the thread was asked to remove the actor's object, and may first do that.
    */
-  leave(thread: ActorThread, isVacant?: Promise<boolean>): void {
+  leave(thread: ActorThread, isDropping = false): void {
     thread.leave();
-    if (!thread.isEmpty) return;
-    if (!this.#shared.has(thread)) {
-      if (isVacant === undefined || !this.#own.has(thread)) return this.#end(thread);
-      void isVacant.then((is) => is && this.#idle.has(thread) ? this.#vacant.add(thread) : this.#end(thread));
-    }
-    this.#idle.set(thread, this.#parts.clock.timer(IDLE_MS, () => this.#end(thread)));
+    if (thread.isEmpty) this.#end(thread, isDropping);
   }
 
-  #cancelClose(thread: ActorThread): void {
-    this.#vacant.delete(thread);
-    this.#idle.get(thread)?.();
-    this.#idle.delete(thread);
-  }
-
-  #end(thread: ActorThread): void {
+  #end(thread: ActorThread, isDropping = false): void {
     if (!this.#own.delete(thread) && !this.#shared.delete(thread)) return;
-    this.#cancelClose(thread);
-    this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
+    this.#ending.add(async () => {
+      const executor = await thread.starting.catch(() => undefined);
+      if (isDropping) await this.#waitWhile(() => thread.hasRequests, DROP_MS);
+      await executor?.close();
+    });
+  }
+
+  /** Waits until `holds` returns false, `limitMs` have passed, or the worker closes. */
+  async #waitWhile(holds: () => boolean, limitMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const { signal } = this.#closed;
+    for (const end = clock.now() + limitMs; holds() && clock.now() < end && !signal.aborted;) {
+      const pause = Promise.withResolvers<void>();
+      const cancel = clock.timer(POLL_MS, pause.resolve);
+      const stop = onAbort(signal, pause.resolve);
+      await pause.promise;
+      stop();
+      cancel();
+    }
   }
 
   collectGarbage(isTight: boolean): void {
@@ -280,6 +276,7 @@ export class ActorThreads {
 
   /** Stops all threads. Idempotent. */
   async close(): Promise<void> {
+    this.#closed.abort();
     for (const thread of [...this.#own, ...this.#shared]) this.#end(thread);
     await this.#ending.idle();
   }

@@ -8,7 +8,6 @@ import type { ExecutionRequest, Executor } from "../executor/executor.ts";
 
 /** Fake threads that run nothing. `counts.open` is the number that are not closed. */
 function threadsWith(ownThreads: number, failures = 0) {
-  const clock = new ManualClock();
   const counts = { open: 0 };
   const executor = { execute: () => {}, close: () => Promise.resolve(void counts.open--) };
   const start = () => {
@@ -16,9 +15,9 @@ function threadsWith(ownThreads: number, failures = 0) {
     counts.open++;
     return Promise.resolve(executor as unknown as Executor);
   };
-  const threads = new ActorThreads({ clock, start, ownThreads, onSecede: () => {} });
+  const threads = new ActorThreads({ clock: new ManualClock(), start, ownThreads, onSecede: () => {} });
   const join = (key: string, more = {}) => threads.join(request(key, more));
-  return { threads, join, clock, counts };
+  return { threads, join, counts };
 }
 
 function request(key: string, more = {}): ExecutionRequest {
@@ -48,35 +47,16 @@ Deno.test("ActorThreads never shares a thread with an actor that has its own per
   assertEquals([join("a", { permissions: {} }).isShared, join("b").isShared], [false, true]);
 });
 
-Deno.test("ActorThreads keeps an empty shared thread for a while, but not a dedicated one with a busy actor", async () => {
-  const { threads, join, clock, counts } = threadsWith(1);
-  const [own, shared] = [join("a"), join("b")];
-  threads.leave(shared);
-  assertStrictEquals(join("c"), shared);
+Deno.test("ActorThreads ends a thread with its last actor", async () => {
+  const { threads, join, counts } = threadsWith(1);
+  const [own, shared] = [join("a"), join("b"), join("c")];
   threads.leave(own);
-  clock.expire();
+  threads.leave(shared);
   await nextTurn();
   assertEquals(counts.open, 1);
   threads.leave(shared);
-  clock.expire();
   await nextTurn();
-  assertEquals([counts.open, clock.timers.size], [0, 0]);
-});
-
-Deno.test("ActorThreads keeps a dedicated thread for a while if it is vacant", async () => {
-  const { threads, join, clock, counts } = threadsWith(2);
-  const [vacant, spoiled] = [join("a"), join("b")];
-  threads.leave(vacant, Promise.resolve(true));
-  threads.leave(spoiled, Promise.resolve(false));
-  await nextTurn();
-  assertEquals(counts.open, 1);
-  assertNotStrictEquals(join("c", { permissions: {} }), vacant);
-  assertStrictEquals(join("d"), vacant);
-  threads.leave(vacant, new Promise(() => {})); // as if a timer blocked the thread
-  assertEquals(join("e").isShared, false);
-  clock.expire();
-  await nextTurn();
-  assertEquals(counts.open, 2);
+  assertEquals(counts.open, 0);
 });
 
 Deno.test("ActorThreads never puts two requests with the same key in one thread", () => {
@@ -88,7 +68,7 @@ Deno.test("ActorThreads never puts two requests with the same key in one thread"
 });
 
 Deno.test("ActorThreads retries after a thread failed to start, and leaks nothing on close", async () => {
-  const { threads, join, clock, counts } = threadsWith(0, 1);
+  const { threads, join, counts } = threadsWith(0, 1);
   const failed = join("a");
   await nextTurn();
   const next = join("b");
@@ -96,7 +76,7 @@ Deno.test("ActorThreads retries after a thread failed to start, and leaks nothin
   threads.leave(failed);
   threads.leave(next);
   await threads.close();
-  assertEquals([counts.open, clock.timers.size], [0, 0]);
+  assertEquals(counts.open, 0);
 });
 
 Deno.test("defaultActorThreads allows at least nthreads dedicated threads, and any number with processes", () => {

@@ -18,7 +18,7 @@ import type { ExecutionOutcome, ExecutionRequest, Executor, StopReason } from ".
 import { failureOf } from "../executor/failure_and_output_reports.ts";
 import { timeoutError } from "../executor/stopped_task_errors.ts";
 
-/** ID of the built-in function that removes an actor, and returns whether its thread is vacant then. */
+/** ID of the built-in function that removes an actor. */
 const DROP = "drop-actor" as FunctionHash;
 const DROP_BODY = encodeMsgpack({ kind: "actor-drop" });
 
@@ -366,48 +366,38 @@ class Actor {
   async isAlive(): Promise<boolean> {
     const [call] = this.call([serializeArguments([null])]);
     await call?.ended();
-    return isTrue(call?.outcome);
+    const outcome = call?.outcome;
+    return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
   }
 
   /**
-   * Ends the pending calls, and rejects new ones. If the thread can remove the actor's object, returns a
-   * promise of whether the thread is vacant then. Otherwise only the end of the thread removes it.
+   * Ends the pending calls, and rejects new ones. Returns whether the thread was asked to remove the actor's
+   * object, which closes the actor's client in good order. Otherwise only the end of the thread removes it.
    */
-  close(): Promise<boolean> | undefined {
+  close(): boolean {
     this.#isClosed = true;
     this.thread.endConstruction(this.#key);
     const { executor, isShared } = this.thread;
-    if (executor === undefined) return undefined;
+    if (executor === undefined) return false;
     // Withdraw the calls that have not started, so that clients can safely resend them. The executor reports
     // the withdrawals in the next microtask, so the remaining calls are ended only after that.
     if (executor.runsSeries) executor.withdraw([...this.#calls.keys()]);
     const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
-    // A dedicated thread ends with a busy actor, which stops its work for sure. A process is never reused.
-    const mayReuse = busy.length === 0 && executor.isSandbox !== true;
-    const isVacant = isShared || mayReuse ? this.#drop(executor, busy) : undefined;
+    // A dedicated thread ends at once with a busy actor, which stops its work for sure.
+    const isDropping = isShared || busy.length === 0;
+    if (isDropping) this.#drop(executor, busy);
     queueMicrotask(() => {
       for (const call of this.#calls.values()) call.end(UNKNOWN);
       this.#calls.clear();
     });
-    return isVacant;
+    return isDropping;
   }
 
-  /**
-   * Interrupts the actor's `busy` requests, and removes its object. Resolves to whether the thread is vacant.
-   */
-  #drop(executor: Executor, busy: readonly Key[]): Promise<boolean> {
+  /** Interrupts the actor's `busy` requests, and removes its object. */
+  #drop(executor: Executor, busy: readonly Key[]): void {
     for (const key of busy) executor.interrupt(key, "cancelled");
     executor.addFunction(DROP, DROP_BODY);
     const request = this.#request(DROP, serializeArguments([this.#caller]));
-    return new Promise((resolve) =>
-      this.thread.drop(request, busy.length > 0, (outcome) => {
-        executor.removeFunctions([this.#maker, this.#caller]);
-        resolve(isTrue(outcome));
-      })
-    );
+    this.thread.drop(request, busy.length > 0, () => executor.removeFunctions([this.#maker, this.#caller]));
   }
-}
-
-function isTrue(outcome: Call["outcome"]): boolean {
-  return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
 }

@@ -180,10 +180,11 @@ Deno.test("Actors assigns no new actors to a thread until a busy actor and its f
   const { actors, threads, make } = silentActors();
   await using _ = actors;
   await make("busy");
+  await make("staying");
   actors.abandon("busy" as Key);
   await make("meanwhile");
   threads[0]?.answer();
-  assertEquals<unknown>(threads[0]?.functions, new Set(["drop-actor"]));
+  assertEquals<unknown>(threads[0]?.functions, new Set(["drop-actor", "make-actor-2", "call-actor-2"]));
   await make("later");
   assertEquals<unknown>(threads.map(({ keys }) => keys), [["later"], ["meanwhile"]]);
 });

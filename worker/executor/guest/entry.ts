@@ -70,7 +70,7 @@ function checkHeap(): void {
 
 function onAwait(is: boolean): void {
   isAwaiting = is;
-  if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS).unref(); // see `thread_activity.ts`
+  if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS).unref();
 }
 
 /**

@@ -30,8 +30,6 @@ import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/task_actors.ts";
 import { ProxiedConnections } from "./proxied_connections.ts";
 import { TaskChannels } from "./task/task_channels.ts";
-import { watchUnlisted } from "./actors/thread_activity.ts";
-import { setHooks } from "./modules/module_versions.ts";
 import type { ActiveTasks } from "./task/active_tasks.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskSettings } from "../task_settings.ts";
@@ -104,10 +102,6 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
   if (settings.loopChecks) hideChecks();
-  if (settings.keepsState) {
-    setHooks();
-    watchUnlisted();
-  }
   const builtins = new Builtins();
   const inputs = new SharedInputs(
     settings,

@@ -354,7 +354,7 @@ export class TaskLoop<Large> {
       if (this.#isScheduled || this.tasks.awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
       this.#parts.governor.whenIdle(() => !this.#isScheduled && this.tasks.awaited.size === 0);
-    }, IDLE_INSPECTION_MS / 2).unref(); // see `thread_activity.ts`
+    }, IDLE_INSPECTION_MS / 2).unref();
   }
 
   /** Flushes outcomes soon, while asynchronous tasks are in progress. */

@@ -2,7 +2,6 @@
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { findTaskServices } from "../../../../runtime/task_client_interface.ts";
-import { ThreadActivity } from "./thread_activity.ts";
 
 type TaskFunction = (...args: unknown[]) => unknown;
 
@@ -30,21 +29,9 @@ export class ActorHost {
   readonly #actors = new Map<string, HostedActor>();
   /** The actors by the task that constructs each. */
   readonly #byTask = new WeakMap<object, HostedActor>();
-  readonly #activity: ThreadActivity | undefined;
-
-  /** @param activity Observes the thread; undefined if it runs more than actors. */
-  constructor(activity?: ThreadActivity) {
-    this.#activity = activity;
-  }
-
-  /** Whether the thread has no actors, and earlier ones have left nothing running or open. */
-  get isVacant(): boolean {
-    return this.#actors.size === 0 && this.#activity?.isAsNoted() === true;
-  }
 
   /** Returns a task function that constructs an actor by calling `make`, and stores it under `id`. */
   makerOf(id: string, make: TaskFunction): TaskFunction {
-    this.#activity?.noteOnce();
     return async (...args) => {
       const hosted: HostedActor = {
         object: undefined,
@@ -138,4 +125,4 @@ function callMethod(hosted: HostedActor, name: string, args: readonly unknown[])
 }
 
 /** The actors of this thread. A thread that hosts actors runs no ordinary tasks. */
-export const THREAD: ActorHost = new ActorHost(new ThreadActivity());
+export const THREAD: ActorHost = new ActorHost();

@@ -106,7 +106,6 @@ export function loadFunction(
     return (dropped) => {
       actorClasses.delete(String(dropped));
       place.drop(String(dropped));
-      return place.isVacant;
     };
   }
   if (kind === "cached") return loadCached(fields, checks);

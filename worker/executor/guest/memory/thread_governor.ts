@@ -151,7 +151,7 @@ export class ThreadGovernor {
     this.#idleSince = now();
     const check = () => {
       const left = (this.#idleSince as number) + IDLE_MS - now();
-      if (left > 0) return void setTimeout(check, left).unref(); // see `thread_activity.ts`
+      if (left > 0) return void setTimeout(check, left).unref();
       this.#idleSince = undefined;
       if (isIdle()) this.betweenTasks(now(), true);
     };

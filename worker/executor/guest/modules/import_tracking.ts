@@ -3,7 +3,6 @@
 import { Module } from "node:module";
 import { pathToFileURL } from "node:url";
 import { packageModule } from "../../../../runtime/modules/package_files.ts";
-import { noteLoaded } from "../actors/thread_activity.ts";
 import { importedAs, noteDependency, noteUse } from "../programs/import_effects.ts";
 import { isFetcher } from "./fetch_module.ts";
 
@@ -21,7 +20,6 @@ export function findTaskContextBy(test: () => boolean): void {
 /** Records what the hook `resolve` has found. */
 export function trackImport(parent: string, url: string): void {
   if (isFetcher(url) || isFetcher(parent)) return;
-  noteLoaded(url);
   const isNested = !LOADERS.includes(parent);
   if (isInTask()) noteUse(url, isNested);
   if (isNested) noteDependency(parent, url);
@@ -41,10 +39,8 @@ export function trackRequire(): void {
   const load = loader._load.bind(loader);
   loader._load = (request, parent, isMain) => {
     try {
-      if (Module.isBuiltin(request)) noteLoaded(request);
-      else {
+      if (!Module.isBuiltin(request)) {
         const path = loader._resolveFilename(request, parent, isMain) as string;
-        noteLoaded(path);
         trackRequired(parent, importedAs(pathToFileURL(path).href));
       }
     } catch {
