@@ -10,6 +10,7 @@ import { ClosedBeforeHandshake } from "./handshake.ts";
 import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { openStreamComm } from "./stream_comm.ts";
+import { clearTimeout, setTimeout } from "../../internal/async/real_time.ts";
 
 const logger = getLogger("distributed.comm");
 

@@ -25,6 +25,7 @@ import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
 import type { TlsTransport } from "../transport/tls/tls_transport.ts";
 import { ACCEPT_RESERVE, hasFreeDescriptors, OUT_OF_DESCRIPTORS } from "./descriptor_reserve.ts";
 import { nodeTls } from "../transport/tls/node_tls.ts";
+import { monotonicNow } from "../../internal/async/real_time.ts";
 
 const logger = getLogger("distributed.comm");
 const peers = RateLimitedLog.warnings(logger);
@@ -133,12 +134,12 @@ async function listenBy(
   const handshakeTimeoutMs = limits.handshakeTimeout;
   let where = formatAddress(scheme, hostname, port); // updated with the actual port after binding
   const refuse = (reason: unknown, peer: string, costMs?: number) => {
-    admission.refused(addressHost(peer), performance.now(), costMs);
+    admission.refused(addressHost(peer), monotonicNow(), costMs);
     peers.about(peer, `Refused a connection from ${peer} on ${where}: ${messageOf(reason)}`);
     options.onRefused?.(reason, peer);
   };
   const admit = (peerHost: string): boolean => {
-    const now = performance.now();
+    const now = monotonicNow();
     if (admission.admit(peerHost, now)) {
       if (hasFreeDescriptors(ACCEPT_RESERVE)) return true;
       admission.settled(peerHost);
@@ -181,7 +182,7 @@ async function listenBy(
         admission.settled(peerHost);
         // Charge an abandoned handshake like a refused one: it costs as much CPU time, and anybody can cause
         // it.
-        if (costMs !== undefined) admission.refused(peerHost, performance.now(), costMs);
+        if (costMs !== undefined) admission.refused(peerHost, monotonicNow(), costMs);
         onLeft(`${scheme}://${peer}`);
       },
       onRefused: (reason, peer, costMs) => {

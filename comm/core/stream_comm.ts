@@ -42,6 +42,7 @@ import {
 import { decodeFairly, decodeFromPython } from "./large_messages.ts";
 import { DEFAULT_CONNECTION_LIMITS, type FullConnectionLimits } from "./limits/limits.ts";
 import { type CommMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
+import { monotonicNow } from "../../internal/async/real_time.ts";
 
 /** Maximum number of entries of one map in a request. Responses and graphs can have more. */
 const MAP_ENTRIES = 250_000;
@@ -318,9 +319,9 @@ class StreamComm implements Comm {
   }
 
   charge<T>(peer: string, work: () => T): T { // hot: per request
-    const began = performance.now();
+    const began = monotonicNow();
     const result = work();
-    turns.charge(peer, performance.now() - began);
+    turns.charge(peer, monotonicNow() - began);
     return result;
   }
 
@@ -446,11 +447,11 @@ class StreamComm implements Comm {
     for (;;) {
       // Yield to the event loop periodically. A fast peer always has the next chunk ready, and would
       // otherwise starve all other peers.
-      const now = performance.now();
+      const now = monotonicNow();
       if (now - last > SLOW_MS) began = now;
       const pause = pauseIfBusy("go on", began);
       if (pause !== undefined) await pause;
-      last = performance.now();
+      last = monotonicNow();
       let chunk: Uint8Array | null;
       try {
         chunk = await this.#stream.read(this.#reader.room);

@@ -8,6 +8,7 @@ import { FrameError } from "../../protocol/framing/frames.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { Channel, type ChannelHost, Kind } from "./channel.ts";
 import { SLICE_BYTES } from "./write_queue.ts";
+import { monotonicNow } from "../../internal/async/real_time.ts";
 
 /** Size of a record header: channel id (4 bytes), byte count (3 bytes) and record kind (1 byte). */
 const HEAD_BYTES = 8;
@@ -168,7 +169,7 @@ export class Multiplexer {
     try {
       let records = 0;
       for (let chunk = await this.#connection.read(); chunk !== null; chunk = await this.#connection.read()) {
-        const began = performance.now();
+        const began = monotonicNow();
         this.readBytes += chunk.length;
         for (let at = 0; at < chunk.length;) { // hot: per batch
           at = this.#left > 0 ? this.#readData(chunk, at) : this.#readHead(chunk, at);

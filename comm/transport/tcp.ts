@@ -5,6 +5,7 @@ import { systemClock } from "../../internal/async/clock.ts";
 import type { TcpConn } from "../../internal/node_socket_adapter.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { exponentialBackoff, retry, type RetryOptions } from "../../internal/async/retry.ts";
+import { clearTimeout, setTimeout } from "../../internal/async/real_time.ts";
 
 /**
  * The read buffer starts small, so that a thousand idle connections cost little, and grows with the traffic.

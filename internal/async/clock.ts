@@ -3,6 +3,7 @@
  */
 
 import { onAbort } from "./abort.ts";
+import { clearInterval, clearTimeout, monotonicNow, setInterval, setTimeout, wallNow } from "./real_time.ts";
 
 /** A source of time and timers. Delays are in milliseconds. */
 export interface Clock {
@@ -38,10 +39,10 @@ export function timeOrigin(): number {
   return origin;
 }
 
-/** The system's real clock. */
+/** The system's real clock, which fake timers don't affect. */
 export const systemClock: Clock = {
-  now: () => performance.now(),
-  time: () => Date.now() / 1000,
+  now: monotonicNow,
+  time: () => wallNow() / 1000,
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     if (signal?.aborted === true) return Promise.reject(signal.reason);

@@ -11,6 +11,7 @@
  */
 
 import { setImmediate } from "node:timers";
+import { monotonicNow, setTimeout } from "./real_time.ts";
 
 /** Milliseconds for which all callers together may run between two pauses. */
 const BUSY_MS = 10;
@@ -21,11 +22,6 @@ const PAUSE_MS = 20;
 const ON_TIME_MS = 3;
 /** Number of consecutive microtasks that it takes to reply to a small message. */
 const REPLY_MICROTASKS = 8;
-/**
- * Captured at load time. User code can replace the global `setTimeout`, and a broken replacement must not
- * stall all connections.
- */
-const nativeSetTimeout = globalThis.setTimeout;
 
 /** Why a caller waits: to start new work (`"begin"`), or to continue long-running work (`"go on"`). */
 export type Intent = "begin" | "go on";
@@ -53,12 +49,12 @@ let since = -Infinity;
  * starve others. New work waits for one time slice (or one piece) of long-running work, and vice versa,
  * however many callers the other queue has.
  *
- * @param began `performance.now()` when the caller started work that never waits for I/O. Without it, the
+ * @param began `monotonicNow()` when the caller started work that never waits for I/O. Without it, the
  * process counts as idle as long as timers fire on time.
  */
 export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | undefined { // hot: per message
   if (isNobodyWaiting()) {
-    const now = performance.now();
+    const now = monotonicNow();
     if (now - since < BUSY_MS) return undefined;
     if (!isPausing && now >= busyUntil && now - began < BUSY_MS) {
       probe(now);
@@ -83,9 +79,9 @@ function probe(now: number): void {
  */
 async function setProbeTimer(): Promise<void> {
   for (let i = 0; i < REPLY_MICROTASKS; i++) await undefined;
-  const setAt = performance.now();
-  nativeSetTimeout(() => {
-    const now = performance.now();
+  const setAt = monotonicNow();
+  setTimeout(() => {
+    const now = monotonicNow();
     busyUntil = now - setAt > ON_TIME_MS ? now + BUSY_MS : now;
   }, 1);
 }
@@ -93,17 +89,17 @@ async function setProbeTimer(): Promise<void> {
 function startPause(): void {
   isPausing = true;
   afterSocketPoll(() => {
-    probe(performance.now());
+    probe(monotonicNow());
     resumeNext();
   });
 }
 
 /** Calls `done` after enough event-loop turns for Deno to poll all sockets, or after `PAUSE_MS` at most. */
 export function afterSocketPoll(done: () => void): void {
-  const began = performance.now();
+  const began = monotonicNow();
   let turns = 0;
   const turn = (): void => {
-    if (++turns < PAUSE_TURNS && performance.now() - began < PAUSE_MS) setImmediate(turn);
+    if (++turns < PAUSE_TURNS && monotonicNow() - began < PAUSE_MS) setImmediate(turn);
     else done();
   };
   setImmediate(turn);
@@ -114,7 +110,7 @@ function isNobodyWaiting(): boolean {
 }
 
 function resumeNext(): void {
-  const now = performance.now();
+  const now = monotonicNow();
   const other = served === "begin" ? "go on" : "begin";
   const isOver = waiting[served].length === 0 || now - servedSince >= SLICE_MS;
   if (isOver && waiting[other].length > 0) [served, servedSince] = [other, now];
@@ -123,5 +119,5 @@ function resumeNext(): void {
   if (resume === undefined) return;
   resume();
   // The resumed caller runs in a microtask, before this callback.
-  setImmediate(() => isNobodyWaiting() || performance.now() - since < BUSY_MS ? resumeNext() : startPause());
+  setImmediate(() => isNobodyWaiting() || monotonicNow() - since < BUSY_MS ? resumeNext() : startPause());
 }

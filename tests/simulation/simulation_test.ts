@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
+import { systemClock } from "../../internal/async/clock.ts";
 import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { parseProfile } from "../support/simulation/profile.ts";
 import { SERIES } from "../support/simulation/seeds.ts";
@@ -36,6 +37,8 @@ function forbidMachine(): Disposable {
   const { random } = Math;
   const { randomUUID, getRandomValues } = crypto;
   const read = performance.now;
+  const clock = { ...systemClock };
+  for (const name of Object.keys(clock)) Reflect.set(systemClock, name, forbid(`systemClock.${name}`));
   Object.assign(globalThis, { setTimeout: forbid("setTimeout"), setInterval: forbid("setInterval") });
   Date.now = forbid("Date.now");
   Math.random = forbid("Math.random");
@@ -46,6 +49,7 @@ function forbidMachine(): Disposable {
     [Symbol.dispose]: () => {
       Object.assign(globalThis, { setTimeout, setInterval });
       Object.assign(crypto, { randomUUID, getRandomValues });
+      Object.assign(systemClock, clock);
       Date.now = now;
       Math.random = random;
       performance.now = read;

@@ -9,6 +9,7 @@ import type { TlsInfo } from "../../../security/tls_session_info.ts";
 import type { ReceiveBuffer } from "./receive_buffer.ts";
 import { WriteQueue } from "../write_queue.ts";
 import { asRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
+import { clearTimeout, setTimeout } from "../../../internal/async/real_time.ts";
 
 /**
  * Milliseconds that the peer has to close its side after we closed ours. Dropping the socket immediately
