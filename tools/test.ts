@@ -142,6 +142,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;
+    if (code === 0 && counts.failed > 0) printLine('the output above has an "Uncaught" error');
     if (counts.passed + counts.failed === 0) {
       printLine("no test ran");
       return FAILED;

@@ -18,7 +18,13 @@ export function sum(a: Counts, b: Counts): Counts {
   return { passed: a.passed + b.passed, failed: a.failed + b.failed, skipped: a.skipped + b.skipped };
 }
 
-/** Returns the counts of the closing line of `deno test`, including steps; undefined if there is none. */
+/** Matches V8's and Deno's reports of an uncaught error. */
+const UNCAUGHT = /(?::\d+|^error): Uncaught /gm;
+
+/**
+ * Returns the counts of the closing line of `deno test`, including steps; undefined if there is none. An
+ * uncaught error counts as a failure: if a finalizer throws, Deno prints the error and passes.
+ */
 export function denoCounts(output: string): Counts | undefined {
   // deno-lint-ignore no-control-regex
   const plain = output.replace(/\x1b\[[0-9;]*m/g, "");
@@ -30,7 +36,7 @@ export function denoCounts(output: string): Counts | undefined {
   const ignored = /\| (\d+) ignored(?: \((\d+) steps?\))?/.exec(rest);
   return {
     passed: number(last[1]) + number(last[2]),
-    failed: number(last[3]) + number(last[4]),
+    failed: number(last[3]) + number(last[4]) || (plain.match(UNCAUGHT)?.length ?? 0),
     skipped: number(ignored?.[1]) + number(ignored?.[2]),
   };
 }

@@ -22,6 +22,13 @@ Deno.test("denoCounts uses the last summary line, and returns undefined if there
   assertEquals(denoCounts("error: Module not found"), undefined);
 });
 
+Deno.test("denoCounts counts an uncaught error that Deno only printed as a failure", () => {
+  const passing = "reports: Uncaught errors ... ok (1ms)\nok | 2 passed | 0 failed (1ms)\n";
+  assertEquals(denoCounts(passing)?.failed, 0);
+  assertEquals(denoCounts(`${passing}file:///a/assert.ts:134: Uncaught RangeError: boom\n`)?.failed, 1);
+  assertEquals(denoCounts(`error: Uncaught (in worker "a") Error: boom\n${passing}`)?.failed, 1);
+});
+
 Deno.test("closingLine mentions skipped tests only if there are any", () => {
   const counts = sum({ passed: 1, failed: 0, skipped: 0 }, { passed: 2, failed: 1, skipped: 0 });
   assertEquals(closingLine(counts), "3 passed, 1 failed");
