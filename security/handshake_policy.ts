@@ -69,15 +69,6 @@ export function checkPeer(
   }
   const parsed = read(certificate, peer);
   const name = certificateName(parsed);
-  // Require X.509 v3. Deno's client accepts a v1 server certificate without proof that the server has the
-  // private key, so anybody with a copy of that certificate could impersonate the server.
-  if (parsed.version !== 3) {
-    throw policyRefusal(
-      peer,
-      `its certificate "${name}" is X.509 v${parsed.version}, which does not prove that it owns the private key; ` +
-        "make a v3 one (openssl x509 -req … -extfile …)",
-    );
-  }
   const version = VERSIONS.indexOf(protocol ?? "");
   if (
     version < VERSIONS.indexOf(`TLSv${context.minVersion}`) ||

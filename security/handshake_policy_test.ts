@@ -6,7 +6,6 @@ import { parseCertificate } from "./x509/certificate.ts";
 
 const ca = await TestCa.make();
 const v3 = parseCertificate((await ca.issue("peer")).cert).raw;
-const v1 = parseCertificate((await ca.issue("peer", { version: 1 })).cert).raw;
 const good: HandshakeResult = {
   authorized: true,
   certificate: v3,
@@ -32,7 +31,6 @@ const refusals: readonly (readonly [what: string, facts: Partial<HandshakeResult
     { certificate: Uint8Array.of(1, 2, 3) },
     /its certificate can't be read: DER: expected tag 48 at byte 0, found 1$/,
   ],
-  ["with a v1 certificate", { certificate: v1 }, /"CN=peer,O=test" is X\.509 v1/],
   ["of an older TLS version", { protocol: "TLSv1.1" }, /TLSv1\.1 was negotiated, which is not allowed here$/],
   ["of an unknown TLS version", { protocol: null }, /no TLS version was negotiated/],
 ];

@@ -9,7 +9,7 @@ function error(code: string, message = "words"): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** As Deno 2.9.6 and 2.9.10 were seen to report them. */
+/** Errors as Deno reports them. */
 const table: readonly (readonly [
   code: string,
   message: string,

@@ -12,11 +12,9 @@ import {
   presentedCertificates,
   tcpBelow,
 } from "../comm/transport/tls/node_internals.ts";
-import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "./support/pki/odd_certificates.ts";
 import { TestCa, type TestPair } from "./support/pki/pki.ts";
-import { IS_TLS_STRICT } from "./support/tls/strict_tls.ts";
 import { runToEnd } from "./support/processes.ts";
 import { concat, RawServer } from "./support/tls/raw_tls.ts";
 
@@ -124,23 +122,13 @@ async function takes(...chain: readonly Uint8Array[]): Promise<boolean> {
 }
 
 Deno.test("Canary: node:tls makes a server prove that it holds its private key", async () => {
-  tell("node:tls refuses who has no key", !await takes(parsed.raw), true);
-  tell("node:tls refuses who has no key for an X.509 v1 certificate", !await takes(v1.raw), IS_TLS_STRICT);
-  tell(
-    "node:tls refuses who has no key for a certificate that it can't read",
-    !await takes(unreadable),
-    IS_TLS_STRICT,
-  );
+  for (const cert of [parsed.raw, v1.raw, unreadable]) assertEquals(await takes(cert), false);
 });
 
 Deno.test("Canary: node:tls checks the signature, not just the issuer name, of a certificate that it can't parse", async () => {
   const stranger = await OddCa.make("test-ca"); // the name of ours
   const { cert } = await stranger.issue();
-  tell(
-    "node:tls refuses who is named by our CA and not signed",
-    !await takes(concat(cert, NULL)),
-    IS_TLS_STRICT,
-  );
+  assertEquals(await takes(concat(cert, NULL)), false);
 });
 
 Deno.test("Canary: node:tls reads certificates in callbacks without crashing", async () => {
@@ -158,7 +146,7 @@ Deno.test("Canary: node:tls reads certificates in callbacks without crashing", a
     };
     Object.defineProperty(socket, "getPeerCertificate", { value });
   });
-  tell("getPeerCertificate throws nothing in node:tls' own callback", !threw, IS_TLS_STRICT);
+  tell("getPeerCertificate throws nothing in node:tls' own callback", !threw, true);
   await gone(socket);
 });
 
@@ -172,14 +160,6 @@ Deno.test("Canary: node:tls exposes the full certificate chain that a peer sent"
     );
     await gone(socket);
   });
-});
-
-// Deno skips the handshake's signature check for a server certificate that webpki can't parse. Without this
-// second check, a gap in `security/x509/strict_der.ts` would let a peer pose as a server without its key.
-Deno.test("Canary: Deno.createHttpClient reveals whether webpki can parse a certificate", () => {
-  const others = { raw: unreadable };
-  assertEquals([parsed, v1, others].map((one) => isReadable(one, parsed)), [true, false, false]);
-  tell("Deno.createHttpClient tells what webpki can read", true, true);
 });
 
 Deno.test("Canary: node:tls enforces ciphers", async () => {

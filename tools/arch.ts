@@ -88,7 +88,6 @@ const rules: Rules = {
     "cli/worker.ts",
     "comm/core/listen.ts",
     "internal/js_runtime_compat.ts",
-    "security/x509/webpki.ts",
     "comm/transport/tcp.ts",
   ],
   unpublished: ["tests", "tools", "vendor", "examples", "bench"],

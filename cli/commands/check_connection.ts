@@ -12,7 +12,6 @@ import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { type Grant, grantText } from "../../protocol/messages/types/access_grant.ts";
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
-import { encodingFault } from "../../security/live/verify_peer.ts";
 import { ownFaults, type TlsContext } from "../../security/live/tls_context.ts";
 import { diagnose } from "../../security/x509/explain_rejection.ts";
 import { findPath } from "../../security/x509/path_validation.ts";
@@ -130,8 +129,6 @@ async function whyFailed(
   describeChain(chain, context.trust.cas, lines);
   const why = diagnose(chain, context.trust.cas, new Date(), "server");
   if (why !== undefined) return `This client refuses "${address}": its ${why}`;
-  const malformed = encodingFault(chain, context.trust.cas);
-  if (malformed !== undefined) return `This client refuses "${address}": ${malformed}`;
   const own = faultsOf(context);
   return own.length === 0
     ? messageOf(error)

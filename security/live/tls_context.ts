@@ -23,7 +23,6 @@ import { AuthorizationRules } from "../authorization.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import { digest } from "../material/file_changes.ts";
 import { findPath, type Purpose } from "../x509/path_validation.ts";
-import { canAsk } from "../x509/webpki.ts";
 import { OpenConnections } from "./open_connections.ts";
 import { Refusals } from "./refusals.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
@@ -313,12 +312,6 @@ async function load(
   const key = privateKeyOf(keyFile, hint);
   const given = [own, ...intermediates] as const;
   checkOwn(given, certFile, key, keyFile, cas);
-  if (!canAsk(own)) {
-    logger.warning(
-      "Cannot test peers' certificates with Deno's own parser: does DENO_CERT or --cert name a missing " +
-        "file? Only this package's own encoding checks apply",
-    );
-  }
   const issuers = role === "scheduler" ? await loadIssuers(checked, cas) : undefined;
   const trust = await loadTrust(checked, cas, given, issuers, before?.trust.revocation);
   // A token is not from the cluster's CA, and only the scheduler can tell whether it is valid.

@@ -1,10 +1,7 @@
 /**
- * The final checks of a peer that passed the TLS policy: the encoding of its certificates, their path to our
- * CA, revocation, and authorization.
- *
- * When dialling, Deno's verification is not enough: if Deno cannot parse a certificate, it skips the proof of
- * key possession and only compares names. This module therefore requires certificates that Deno can parse,
- * and repeats the path validation of RFC 5280.
+ * The final checks of a peer that passed the TLS policy: the path of its certificates to our CA, revocation,
+ * and authorization. The path is validated a second time here, because the TLS layer does not verify resumed
+ * sessions, and does not say which path it found.
  */
 
 import type { TlsInfo } from "../tls_session_info.ts";
@@ -13,10 +10,8 @@ import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";
 import { peerChain, type PresentedCertificates } from "../x509/peer_chain.ts";
-import { derFault } from "../x509/strict_der.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
-import { isReadable } from "../x509/webpki.ts";
-import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
+import type { Certificate } from "../x509/certificate.ts";
 
 /** A peer that passed all checks. */
 export interface AdmittedPeer {
@@ -48,7 +43,6 @@ export function admit(
 ): AdmittedPeer {
   const chain = readChain(shown, peer);
   const cas = context.trust.anchors(acceptsTokens);
-  checkEncoding(chain, context, peer);
   const now = new Date();
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
   const verdict = context.trust.admit(chain, { now, purpose }, acceptsTokens);
@@ -84,41 +78,6 @@ export function admit(
   if (grant === undefined) return { tls, chain };
   const ids = joined && { joined, identity: joinedIdentity(joined) };
   return { tls: { ...tls, peer: { ...tls.peer, grant, ...ids } }, chain };
-}
-
-/**
- * Describes the first certificate of a peer that is not strict DER; undefined if there is none.
- *
- * @param cas The trusted certificates, which are not checked.
- */
-export function encodingFault(
-  chain: readonly Certificate[],
-  cas: readonly Certificate[],
-): string | undefined {
-  for (const one of chain) {
-    // Deno peers also send their trusted CAs. Skip the CAs that we trust too, so that an X.509 v1 root CA
-    // does not cause a refusal.
-    if (cas.some((ca) => isSame(ca, one))) continue;
-    if (one.version !== 3) continue; // path validation gives a clearer error
-    const fault = derFault(one.raw);
-    if (fault === undefined) continue;
-    return `"${certificateName(one)}", a certificate that it sent, is not valid DER: ${fault}. ` +
-      "Deno's TLS might not verify that the peer has the private key; have its CA issue a new one";
-  }
-  return undefined;
-}
-
-function checkEncoding(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
-  const fault = encodingFault(chain, context.trust.cas);
-  if (fault !== undefined) throw policyRefusal(peer, fault);
-  const [leaf] = chain;
-  if (leaf === undefined || isReadable(leaf, context.certificate)) return;
-  throw policyRefusal(
-    peer,
-    `its certificate "${
-      certificateName(leaf)
-    }" can't be read by Deno's TLS, which would then not verify that the peer has the private key`,
-  );
 }
 
 function readChain(shown: PresentedCertificates, peer: TlsPeer): Certificate[] {

@@ -1,6 +1,6 @@
 /**
  * Parses the parts of an X.509 certificate (RFC 5280, 4.1) that this package uses. The parser is lenient:
- * `strict_der.ts` checks the encoding, and `path_validation.ts` validates the chain.
+ * the TLS layer checks the encoding, and `path_validation.ts` validates the chain.
  */
 
 import { createHash } from "node:crypto";

@@ -1,9 +1,11 @@
 /**
- * Handles the malleability of ECDSA signatures. From a signature (r, s) anybody can derive a second valid
- * one, (r, n − s), so each certificate has a "twin" with a different fingerprint. If only one fingerprint
- * were revoked, the owner could use the other. No other trusted algorithm has this property.
+ * Keeps a certificate from getting a new fingerprint, with which its owner could evade a revocation or a rule.
+ * Anybody can change two things without breaking the signature: the encoding of the bytes around the signed
+ * part, and an ECDSA signature (r, s), whose "twin" (r, n − s) is valid too. No other trusted algorithm has
+ * twins.
  */
 
+import { hasSameBytes } from "../../internal/bytes.ts";
 import { der, derBitString, derInteger, DerReader, oidText, Tag } from "./der.ts";
 import { type Certificate, fingerprint256, hexOf } from "./certificate.ts";
 
@@ -18,6 +20,22 @@ const ORDERS = [
 
 /** OID prefix of the ECDSA signature algorithms. */
 const ECDSA = "1.2.840.10045.4.";
+
+/** Whether the bytes around a certificate's signed part are the only ones that DER and RFC 5280 allow. */
+export function isCanonical({ raw }: Certificate): boolean {
+  try {
+    const outer = new DerReader(raw).enter(Tag.sequence);
+    const body = outer.next(Tag.sequence);
+    outer.next(Tag.sequence); // must repeat the algorithm in the signed part
+    const signature = outer.next(Tag.bitString).content.subarray(1);
+    const fields = new DerReader(body.content);
+    while (fields.peek() !== Tag.sequence) fields.next(); // version and serial number
+    return hasSameBytes(raw, der(Tag.sequence, body.whole, fields.next().whole, derBitString(0, signature)));
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof RangeError) return false;
+    throw error;
+  }
+}
 
 /**
  * Returns the SHA-256 fingerprints of a certificate and of its {@linkcode twins}: copies that differ only in

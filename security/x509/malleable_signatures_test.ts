@@ -1,7 +1,13 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { madeBy } from "../../tests/support/pki/third_party_certificates.ts";
-import { certificatePem, claim, OddCa } from "../../tests/support/pki/odd_certificates.ts";
-import { rawDial, RawServer } from "../../tests/support/tls/raw_tls.ts";
+import {
+  certificateParts,
+  certificatePem,
+  claim,
+  NULL,
+  OddCa,
+} from "../../tests/support/pki/odd_certificates.ts";
+import { concat, rawDial, RawServer } from "../../tests/support/tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../tests/support/tls/tls_pair.ts";
 import { openssl } from "../../tests/support/matrix/openssl.ts";
 import { AuthorizationRules } from "../authorization.ts";
@@ -55,6 +61,31 @@ Deno.test("tlsRevoked by fingerprint holds when the certificate comes back with 
     await rawDial(listener.port, claim([cert], leaked.keys));
     const { reason } = await listener.refusals.next();
     assertMatch(reason.message, /"CN=scheduler" is revoked by "tlsRevoked"/);
+  }
+  assertEquals(listener.streams.left, []);
+});
+
+Deno.test("tlsRevoked by fingerprint holds when a CA also comes in another encoding", async () => {
+  const revoked = await ca.intermediate("revoked");
+  const { cert, keys } = await revoked.issue();
+  const { body, algorithm, signature } = certificateParts(revoked.cert);
+  const copies = [
+    concat(revoked.cert, NULL),
+    concat(Uint8Array.of(Tag.sequence, 0x83, 0), revoked.cert.subarray(2)),
+    der(Tag.sequence, body, algorithm, derBitString(0, signature), NULL),
+    der(Tag.sequence, body, der(Tag.sequence, algorithm.subarray(2), NULL), derBitString(0, signature)),
+    der(Tag.sequence, body, algorithm, derBitString(1, signature)),
+  ];
+  const security = { ...await ca.security(), tlsRevoked: [fingerprint256(revoked.cert)] };
+  await using listener = await TestListener.start(security);
+  for (const copy of copies) {
+    // The TLS layer uses the original, and ignores the copy.
+    const shown = claim([cert, revoked.cert, copy], keys);
+    await using server = new RawServer(shown);
+    const error = await assertRejects(() => dialAs(security, server.port), TlsRefusedError);
+    assertMatch(error.message, /is revoked by "tlsRevoked"/);
+    await rawDial(listener.port, shown);
+    assertMatch((await listener.refusals.next()).reason.message, /is revoked by "tlsRevoked"/);
   }
   assertEquals(listener.streams.left, []);
 });

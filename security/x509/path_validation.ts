@@ -2,11 +2,12 @@
  * Certificate path validation (RFC 5280, 6.1, without policies): finds a path from a certificate to a trusted
  * CA, and explains why a certificate cannot be part of one. Does no I/O.
  *
- * When listening, Deno's TLS has already verified the chain. When dialling, it may only have compared names,
- * so this validation must be sufficient on its own.
+ * The TLS layer may have accepted another path through the same certificates, or none at all if it resumed a
+ * session, so this validation must be sufficient on its own.
  */
 
 import { isWithin } from "./general_names.ts";
+import { isCanonical } from "./malleable_signatures.ts";
 import { isSignedBy } from "./signatures.ts";
 import { isTrustedFor } from "./trust_settings.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
@@ -30,6 +31,8 @@ const OTHER: Readonly<Record<Purpose, Purpose>> = { server: "client", client: "s
 
 /** Maximum length of a path. It stops loops of certificates that sign each other. */
 const LONGEST_PATH = 10;
+
+const NOT_CANONICAL = "is not valid DER: have its CA issue a new one";
 
 /**
  * Returns a valid path from `chain[0]` to one of `cas`, both included; undefined if there is none.
@@ -107,6 +110,7 @@ export function leafFault(
   if (version !== 3) {
     return `is X.509 v${version}, which is refused: make a v3 one (openssl x509 -req … -extfile …)`;
   }
+  if (!isCanonical(certificate)) return NOT_CANONICAL;
   if (isCa && !isTrusted) {
     return "is a CA certificate (CA:TRUE): a role needs one that a CA issued for it (CA:FALSE)";
   }
@@ -130,7 +134,7 @@ export function issuerFault(
   if (certificate.version !== 3) {
     return `is X.509 v${certificate.version}, which cannot be marked as a CA, so it may not sign certificates`;
   }
-  return caFault(certificate, below, demands);
+  return isCanonical(certificate) ? caFault(certificate, below, demands) : NOT_CANONICAL;
 }
 
 /**

@@ -26,7 +26,6 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "runtime/config/python_literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
     "protocol/msgpack/error.ts MsgpackError",
-    "security/x509/strict_der.ts Fault",
     "storage/requests.ts TransientError",
     "table/tasks/analysis/formulas.ts Refusal",
     "worker/executor/reschedule.ts InputsSkipped",

@@ -7,7 +7,7 @@ import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/tls_context.ts";
 import type { Security } from "../../security/security.ts";
 import { forgedKey } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/tls/strict_tls.ts";
+import { KEY_NOT_PROVED } from "../support/tls/refusal_messages.ts";
 import { holdingOf } from "../support/matrix/cases.ts";
 import { KINDS } from "../support/matrix/expected.ts";
 import type { End, Kind } from "../support/matrix/kind.ts";
@@ -76,9 +76,7 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
     listener: /refused: its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the/,
   },
   "forged key, v1": {
-    listener: IS_TLS_STRICT
-      ? KEY_NOT_PROVED
-      : /refuses .*: its certificate "O=matrix,CN=v1-leaf.*" is X\.509 v1, which is refused/,
+    listener: KEY_NOT_PROVED,
   },
   "other CA of the same name": {
     listener:

@@ -16,10 +16,10 @@ import { NULL } from "../support/pki/odd_certificates.ts";
 import { Certificates } from "../support/clusters/certificates.ts";
 import { startRole, type TestProcess } from "../support/processes.ts";
 import { TestCa } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../support/tls/strict_tls.ts";
+import { UNVERIFIED_SERVER } from "../support/tls/refusal_messages.ts";
 import { type Claim, concat, rawDial, RawServer } from "../support/tls/raw_tls.ts";
 
-const NOT_DER = /"CN=scheduler,O=test", a certificate that it sent, is not valid DER/;
+const NOT_DER = /certificate "CN=scheduler,O=test" is not valid DER/;
 const NONSENSE = Uint8Array.of(1, 2, 3);
 
 function derOf(pem: string | undefined): Uint8Array {
@@ -57,20 +57,19 @@ for (const version of ["1.2", "1.3"] as const) {
     assertEquals(taken, derOf(security.tlsSchedulerCert));
     await using forger = new RawServer({ chain: [concat(taken, NULL)] }, version);
     const address = `tls://127.0.0.1:${forger.port}`;
-    const words = IS_TLS_STRICT ? UNVERIFIED_SERVER : NOT_DER;
     const asClient = await assertRejects(() => Client.connect(address, { security }), CommAuthError);
-    assertMatch(asClient.message, words);
+    assertMatch(asClient.message, UNVERIFIED_SERVER);
     const asWorker = await assertRejects(
       () => Worker.start(address, { nthreads: 1, security }),
       CommAuthError,
     );
-    assertMatch(asWorker.message, words);
+    assertMatch(asWorker.message, UNVERIFIED_SERVER);
     for (let i = 0; i < 2; i++) assertEquals((await forger.ends.next()).received.length, 0);
     assertEquals(forger.ends.left.length, 0);
   });
 }
 
-Deno.test("check names the certificate that is not strict DER, whichever layer refuses it", async () => {
+Deno.test("check names the certificate that is not valid DER", async () => {
   const security = await (await TestCa.make()).security();
   const context = await loadTlsContext(security, "client");
   await using forger = new RawServer({ chain: [concat(derOf(security.tlsSchedulerCert), NULL)] }, "1.2");
@@ -124,7 +123,7 @@ Deno.test("scheduler.ts keeps running when a worker points it to an impostor, an
   const [refusal = ""] = await worker.line(/The scheduler can't reach this worker .*/);
   assertMatch(
     refusal,
-    IS_TLS_STRICT ? UNVERIFIED_SERVER : /refused: a certificate of its chain can't be read/,
+    UNVERIFIED_SERVER,
   );
   assertEquals((await forger.ends.next()).received.length, 0);
   const leaf = derOf(security.tlsClientCert);

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { Security } from "../../security/security.ts";
 import { forgedKey, TestCa } from "../support/pki/pki.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/tls/strict_tls.ts";
+import { KEY_NOT_PROVED } from "../support/tls/refusal_messages.ts";
 import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
 import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
 
@@ -54,7 +54,7 @@ Deno.test("dial refuses an OpenSSL server that has a scheduler's v1 certificate 
     const error = await assertRejects(async () => await dialAs(await ca.security(), port), TlsRefusedError);
     assertMatch(
       error.message,
-      IS_TLS_STRICT ? KEY_NOT_PROVED : /is X\.509 v1, which does not prove that it owns the private key/,
+      KEY_NOT_PROVED,
     );
     assertEquals(error.final, true);
   }

@@ -1,7 +1,4 @@
-/**
- * Tests chains that X.509 forbids, with a hand-written TLS server: both unchanged, and with a certificate
- * that rustls can't parse, which makes Deno's client compare only names.
- */
+/** Tests servers with an invalid chain of certificates, also beside one that the TLS layer can't parse. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import {
@@ -24,7 +21,7 @@ import {
   printableName,
   validity,
 } from "../../../tests/support/pki/odd_certificates.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/strict_tls.ts";
+import { KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/refusal_messages.ts";
 import { concat, RawServer } from "../../../tests/support/tls/raw_tls.ts";
 import { loadTlsContext, type TlsContext } from "../../../security/live/tls_context.ts";
 import { der, Tag } from "../../../security/x509/der.ts";
@@ -44,7 +41,7 @@ const foreign = { extensions: [...leafExtensions(), host("scheduler.example")] }
 /** A useless certificate that rustls fails to parse. */
 const junk = await root.sign({ ...V1, subject: commonName("junk") }, root.keys);
 
-/** Changes that anybody can make to a chain so that rustls checks less of it. */
+/** Changes that anybody can make to a chain so that a lenient TLS layer would check less of it. */
 const HIDINGS: Readonly<Record<string, (chain: readonly Uint8Array[]) => readonly Uint8Array[]>> = {
   "by nothing": (chain) => chain,
   "by two bytes behind the leaf": ([leaf = NULL, ...rest]) => [concat(leaf, NULL), ...rest],
@@ -158,7 +155,7 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
     [
       "a CA with two words on being one",
       await two({ extensions: [basicConstraints(false), keyUsage(0x06, 1), basicConstraints(true)] }),
-      /"CN=sub", a certificate that it sent, is not valid DER: extension 2\.5\.29\.19 occurs twice/,
+      UNVERIFIED_SERVER,
     ],
     ["a leaf that has expired", await two({}, { validity: validity(-30, -1) }), /"CN=scheduler" has expired/],
     [
@@ -175,7 +172,7 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
           alternativeNames(der(0x89), generalName(0x82, "scheduler.example")),
         ],
       }),
-      /extension 2\.5\.29\.17 is malformed|has a name that "CN=narrow" above it/,
+      /has a name that "CN=narrow" above it/,
     ],
     [
       "such a name, below a CA that spells its issuer another way",
@@ -198,18 +195,12 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
   ];
 }
 
-/** Matches rustls' own refusal, and ours for two trailing bytes after a leaf. */
-const OTHERS = [
-  /refused: its certificate can't be verified/,
-  /not valid DER: there is trailing data after it\./,
-];
-
 for (const [what, { chain, keys }, words] of await forbidden()) {
   Deno.test(`nodeTls.dial refuses a chain with this defect, hidden or not: ${what}`, async () => {
     for (const [how, hide] of Object.entries(HIDINGS)) {
       const message = await refusal(hide(chain), keys) ?? "taken";
       assert(
-        [words, ...OTHERS, /does not lead to the CA in "tlsCaFile"/].some((one) => one.test(message)),
+        [words, UNVERIFIED_SERVER, /does not lead to the CA in "tlsCaFile"/].some((one) => one.test(message)),
         `${how}: ${message}`,
       );
     }
@@ -278,7 +269,7 @@ Deno.test("nodeTls.dial accepts a trusted leaf only with its key, and nothing th
     assertMatch(await refusal([cert], undefined, trusting) ?? "taken", KEY_NOT_PROVED);
     assertMatch(
       await refusal([concat(cert, NULL)], undefined, trusting) ?? "taken",
-      IS_TLS_STRICT ? UNVERIFIED_SERVER : /not valid DER/,
+      UNVERIFIED_SERVER,
     );
   }
   const leaf = await below(new OddCa(pinned.cert, pinned.keys, commonName("pinned")), []);
@@ -297,7 +288,7 @@ Deno.test("nodeTls.dial refuses a certificate from an expired trusted CA", async
   for (const hide of Object.values(HIDINGS)) {
     const message = await refusal(hide(chain), keys, trusting) ?? "taken";
     assert(
-      [/"CN=old-ca" of "tlsCaFile", which has expired/, ...OTHERS].some((one) => one.test(message)),
+      [/"CN=old-ca" of "tlsCaFile", which has expired/, UNVERIFIED_SERVER].some((one) => one.test(message)),
       message,
     );
   }

@@ -1,6 +1,6 @@
 /**
  * Tests peers that present somebody else's certificate, or one that its CA should not have signed, with a
- * hand-written TLS implementation. Deno's client alone would accept many of them.
+ * hand-written TLS implementation.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -39,8 +39,8 @@ async function assertRefused(server: RawServer, ...reasons: readonly RegExp[]): 
   assertEquals((await server.ends.next()).received.length, 0, "something was sent");
 }
 
-for (const { what, cert, fault, refused } of leaves) {
-  const reasons = [UNVERIFIED, ...[fault, refused].filter((reason) => reason !== undefined)];
+for (const { what, cert, refused, isBorderline } of leaves) {
+  const reasons = refused === undefined ? [UNVERIFIED] : [UNVERIFIED, refused];
 
   Deno.test(`nodeTls.dial refuses a peer without the key of a certificate with this defect: ${what}`, async () => {
     for (const version of ["1.2", "1.3"] as const) {
@@ -49,7 +49,8 @@ for (const { what, cert, fault, refused } of leaves) {
     }
   });
 
-  const isHarmless = fault === undefined && refused === undefined;
+  if (isBorderline) continue;
+  const isHarmless = refused === undefined;
   Deno.test(`nodeTls.dial ${isHarmless ? "accepts" : "refuses"} the owner of a certificate with: ${what}`, async () => {
     for (const version of ["1.2", "1.3"] as const) {
       await using server = new RawServer(claim([cert], keys), version);
@@ -65,8 +66,6 @@ for (const { what, cert, fault, refused } of leaves) {
   });
 }
 
-// webpki parses the key only when verifying with it, so `webpki.ts` can't test it, and only `strict_der.ts`
-// protects against these cases.
 Deno.test("nodeTls.dial refuses a peer without the private key, however the public key is encoded", async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);
   const random = new Random(seed);
@@ -86,15 +85,16 @@ Deno.test("nodeTls.dial refuses a peer without the private key, however the publ
 
 Deno.test("nodeTls.listen refuses each altered certificate without its key, and accepts harmless ones with it", async () => {
   await using listener = await TestListener.start(security);
-  for (const { what, cert, fault, refused } of leaves) {
+  for (const { what, cert, refused, isBorderline } of leaves) {
     const [dialled, { reason }] = await Promise.all([
       rawDial(listener.port, claim([cert])),
       listener.refusals.next(),
     ]);
     assertMatch(reason.message, /refused: its certificate /, what);
     assertEquals([dialled.received.length, listener.streams.left.length], [0, 0], what);
+    if (isBorderline) continue;
     const dialling = rawDial(listener.port, claim([cert], keys));
-    if (fault === undefined && refused === undefined) (await listener.streams.next()).abort();
+    if (refused === undefined) (await listener.streams.next()).abort();
     else await listener.refusals.next();
     await dialling;
   }

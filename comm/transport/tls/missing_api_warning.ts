@@ -16,8 +16,8 @@ const logger = getLogger("distributed.security");
 /** The consequence of each private API being missing. */
 const CONSEQUENCES = {
   getPeerCertificateChain:
-    "only the certificates that getPeerCertificate returns are checked for strict DER " +
-    "and searched for a path to the CA, so a peer below an intermediate CA may be refused",
+    "only the certificates that getPeerCertificate returns are searched for a path to the CA, " +
+    "so a peer below an intermediate CA may be refused",
   _nativeTcpHandle:
     "TLS connections have no back-pressure, so a fast peer can fill the memory of this process",
   getBytesRead: "a busy peer that closes a new connection is reported as refusing our certificate",

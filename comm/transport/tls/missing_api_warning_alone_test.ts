@@ -44,9 +44,8 @@ Deno.test("Without the list of a peer's certificates, TLS warns once and still r
     assertEquals((await pair.accepted.read())?.[0], 7);
   }
   assertEquals(missingNames(log), ["getPeerCertificateChain"]);
-  assertMatch(log.lines.join("\n"), /only the certificates that getPeerCertificate returns are checked/);
+  assertMatch(log.lines.join("\n"), /only the certificates that getPeerCertificate returns are searched/);
 
-  // The TLS layer of Deno 2.9.6 accepts both of these chains.
   const withoutKey = claim([concat((await ca.issue()).cert, NULL)]);
   const noCa = await ca.intermediate("v1", { version: null, extensions: null });
   const below = await noCa.issue();

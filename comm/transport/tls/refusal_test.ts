@@ -17,7 +17,7 @@ import {
   selfSigned,
   VERSIONS,
 } from "../../../tests/support/tls/lax_peers.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/strict_tls.ts";
+import { KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/tls/refusal_messages.ts";
 import { rawDial, RawServer } from "../../../tests/support/tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../../tests/support/tls/tls_pair.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
@@ -116,20 +116,17 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
   [
     "with an X.509 v1 certificate",
     () => ca.issue("scheduler", { version: 1 }),
-    /refused: its certificate "CN=scheduler,O=test" is X\.509 v1, which does not prove/,
+    /refused: its certificate "CN=scheduler,O=test" is X\.509 v1, which is refused/,
   ],
   ["with a client's certificate", () => ca.issue("scheduler", { usages: ["clientAuth"] }), UNVERIFIED],
   [
-    // The TLS client of Deno 2.9.6 takes any v1 certificate of our CA for a CA.
     "whose certificate was signed by the holder of a v1 certificate of ours",
     async () => {
       const holder = await ca.intermediate("worker-7", { version: 1 });
       const { cert, key } = await holder.issue("scheduler");
       return { cert: cert + holder.pem, key };
     },
-    IS_TLS_STRICT
-      ? UNVERIFIED_SERVER
-      : /refused: its certificate "CN=scheduler,O=test" is signed by "CN=worker-7", which is X\.509 v1, which cannot be marked as a CA/,
+    UNVERIFIED_SERVER,
   ],
 ];
 
@@ -156,7 +153,7 @@ Deno.test("nodeTls.dial refuses a server that shows a v1 certificate whose key i
     const error = await refusalOf(dialAs(security, server.port));
     assertMatch(
       error.message,
-      IS_TLS_STRICT ? KEY_NOT_PROVED : /is X\.509 v1, which does not prove that it owns the private key/,
+      KEY_NOT_PROVED,
     );
     assertEquals([error.side, error.final], ["here", true]);
     assertEquals((await server.ends.next()).received.length, 0);

@@ -201,7 +201,7 @@ function checkedSession(
 }
 
 /**
- * Pauses or resumes reading, for back-pressure. `socket.pause()` does not work: in Deno 2.9.6 the socket
+ * Pauses or resumes reading, for back-pressure. `socket.pause()` does not work: on Deno the socket
  * keeps receiving without limit, and may lose the end of the stream. Instead this stops reading from the
  * underlying TCP handle, which is a private API. If that API is missing, there is no back-pressure, and
  * `missing_api_warning.ts` warns.

@@ -1,6 +1,6 @@
 /** The expected outcome of each case of the TLS matrix, as a table without logic. */
 
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../tls/strict_tls.ts";
+import { KEY_NOT_PROVED } from "../tls/refusal_messages.ts";
 import { FILE_KINDS } from "./expected_files.ts";
 import { isOurs, type Kind, type Party } from "./kind.ts";
 
@@ -260,7 +260,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     refused: {
       ours: {
         dialler: shown(`v1-leaf" is X\\.509 v1, which is refused: make a v3 one`),
-        listener: /its certificate "O=matrix,CN=v1-leaf" is X\.509 v1, which does not prove/,
+        listener: /its certificate "O=matrix,CN=v1-leaf" is X\.509 v1, which is refused/,
       },
       openssl: /never/,
       deno: /UnsupportedCertVersion|BadEncoding|certificate/,
@@ -281,9 +281,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
         dialler: shown(
           `by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\\.509 v1, which cannot be marked as a CA`,
         ),
-        listener: IS_TLS_STRICT
-          ? UNVERIFIED
-          : /refused: its certificate "O=matrix,CN=by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\.509 v1, which does not say/,
+        listener: UNVERIFIED,
       },
       openssl: /invalid CA certificate|issuer certificate/,
       deno: /invalid peer certificate/,
@@ -349,16 +347,11 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     trusts: "root",
     refused: {
       // A TLS layer that checks the signature fails the handshake before it hands out the certificate.
-      ours: IS_TLS_STRICT
-        ? {
-          dialler:
-            /refused: its certificate can't be verified: .* is X\.509 v1, .* does not have its private key/,
-          listener: KEY_NOT_PROVED,
-        }
-        : {
-          dialler: shown(`v1-leaf" is X\\.509 v1, which is refused: make a v3 one`),
-          listener: /its certificate "O=matrix,CN=v1-leaf" is X\.509 v1, which does not prove/,
-        },
+      ours: {
+        dialler:
+          /refused: its certificate can't be verified: .* is X\.509 v1, .* does not have its private key/,
+        listener: KEY_NOT_PROVED,
+      },
       openssl: /never/,
       deno: /never/,
       told: /never/,

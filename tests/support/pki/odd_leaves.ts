@@ -31,19 +31,17 @@ const generalized = (text: string): Uint8Array => der(Tag.generalizedTime, new T
 const times = (...parts: readonly Uint8Array[]): OddParts => ({ validity: der(Tag.sequence, ...parts) });
 const P256 = der(Tag.sequence, derOid("1.2.840.10045.2.1"), derOid("1.2.840.10045.3.1.7"));
 
-/** What has to become of it. Neither: it links, with its key. */
+/** The expected outcome when its owner presents a certificate. */
 interface OddVerdict {
-  /** What is wrong by `derFault`; in a refusal it is said like that, too. */
-  readonly fault?: RegExp;
-  /** What is said where nothing is wrong with its DER. */
+  /** The reason for its refusal; undefined if it is accepted. */
   readonly refused?: RegExp;
+  /** Set if it is harmless, but the TLS layer accepts it only from a server, or only from a client. */
+  readonly isBorderline?: true;
 }
 
 const HARMLESS: OddVerdict = {};
-/** rustls refuses it, and proof of the key is asked for. */
+/** The TLS layer refuses it. */
 const REFUSED: OddVerdict = { refused: /can't be verified/ };
-/** Not even its names and times can be read. */
-const UNREADABLE: OddVerdict = { fault: /cut off|unexpected end|expected tag|is not a time/ };
 
 type Group<T> = readonly [verdict: OddVerdict, cases: Readonly<Record<string, T>>];
 
@@ -80,6 +78,14 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
         derBitString(0, U(2 + (point.at(-1) ?? 0) % 2, ...point.subarray(1, 33))),
       ),
       "no name": { subject: der(Tag.sequence) },
+      "key usage with nine unused bits": only(keyUsage(0x80, 9), usages),
+      "no alternative name in its list": leaf(alternativeNames()),
+    }],
+    [{ isBorderline: true }, {
+      "a NULL behind the version": version(integer(2), NULL),
+      "two versions": version(integer(2), integer(2)),
+      "an alternative name of no kind": leaf(alternativeNames(der(0x89, U(1)))),
+      "an alternative name that is text": leaf(alternativeNames(der(Tag.utf8String, U(0x61)))),
     }],
     [REFUSED, {
       "unknown critical extension": leaf(derExtension("1.2.3.4", true, NULL)),
@@ -103,56 +109,38 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
     [{ refused: /can't be read: DER: expected tag 49/ }, {
       "a name that is none": { subject: der(Tag.sequence, NULL) },
     }],
-    [{ fault: /expected tag 160|is X\.509 v1/ }, { "v1": { version: null, extensions: null } }],
-    [{ fault: /its version is not 3|is X\.509 v[24]/ }, {
+    [{ refused: /is X\.509 v1/ }, { "v1": { version: null, extensions: null } }],
+    [{ refused: /is X\.509 v[24]/ }, {
       "v2": { ...version(integer(1)), extensions: null },
       "v4": version(integer(3)),
-      "a NULL behind the version": version(integer(2), NULL),
-      "two versions": version(integer(2), integer(2)),
       "version 00 02": version(integer(0, 2)),
       "version 01 02": version(integer(1, 2)),
       "version ff 02": version(integer(0xff, 2)),
     }],
-    [{ fault: /a length in it is not minimally encoded/ }, {
+    [REFUSED, {
       "long length of the version": { version: U(Tag.context, 0x81, 3, 2, 1, 2) },
       "long length of the key": { publicKey: U(Tag.sequence, 0x81, ...publicKey.subarray(1)) },
-    }],
-    [{ fault: /expected tag 163/ }, {
       "issuer's unique id": { behindKey: der(0x81, U(0, 1)) },
       "subject's unique id": { behindKey: der(0x82, U(0, 1)) },
       "unique ids, no extensions": {
         behindKey: concat(der(0x81, U(0, 1)), der(0x82, U(0, 1))),
         extensions: null,
       },
-    }],
-    [{ fault: /there is trailing data after its extensions/ }, {
       "NULL behind the extensions": { behindExtensions: NULL },
       "[4] behind the extensions": { behindExtensions: der(0xa4, NULL) },
       "two lists of extensions": {
         extensionsField: der(Tag.context | 3, der(Tag.sequence, ...leafExtensions()), der(Tag.sequence)),
       },
-    }],
-    [{ fault: /there is trailing data after extension 1\.2\.3\.4/ }, {
       "something behind an extension": leaf(
         der(Tag.sequence, derOid("1.2.3.4"), der(Tag.octetString, NULL), NULL),
       ),
-    }],
-    [{ fault: /extension 2\.5\.29\.19 occurs twice/ }, {
       "basic constraints twice": leaf(basicConstraints(false)),
-    }],
-    [{ fault: /extension 2\.5\.29\.37 occurs twice/ }, {
       "extended key usage twice": leaf(extendedKeyUsage(SERVER_AUTH)),
     }],
-    [{ fault: /extension 2\.5\.29\.15 is malformed/ }, {
-      "key usage with nine unused bits": only(keyUsage(0x80, 9), usages),
+    [{ refused: /may not sign handshakes/ }, {
       "key usage of no bits": only(derExtension("2.5.29.15", true, derBitString(0, U())), usages),
     }],
-    [{ fault: /extension 2\.5\.29\.17 is malformed/ }, {
-      "no alternative name in its list": leaf(alternativeNames()),
-      "an alternative name of no kind": leaf(alternativeNames(der(0x89, U(1)))),
-      "an alternative name that is text": leaf(alternativeNames(der(Tag.utf8String, U(0x61)))),
-    }],
-    [{ fault: /extension 2\.5\.29\.19 is malformed/ }, {
+    [REFUSED, {
       "CA:01": constraints(der(Tag.boolean, U(1))),
       "a path length of two bytes": constraints(der(Tag.boolean, U(0xff)), integer(1, 0)),
       "something behind a path length": constraints(der(Tag.boolean, U(0)), integer(1), NULL),
@@ -165,27 +153,21 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
         ),
         usages,
       ),
-    }],
-    [{ fault: /extension 2\.5\.29\.37 is malformed|expected tag 6/ }, {
       "no extended key usage in its list": only(basicConstraints(false), extendedKeyUsage()),
       "extended key usage that is text": only(
         derExtension("2.5.29.37", false, der(Tag.sequence, der(Tag.utf8String))),
       ),
-    }],
-    [{ fault: /there is trailing data after its validity period/ }, {
       "a third time": { validity: der(Tag.sequence, validity().subarray(2), NULL) },
-    }],
-    [{ fault: /it names two signature algorithms/ }, {
       "another algorithm outside": { outerAlgorithm: der(Tag.sequence, derOid("1.2.840.10045.4.3.3")) },
     }],
-    [{ fault: /its public key is malformed|expected tag 3|unexpected end/ }, {
+    [{ refused: /did not prove that it has the private key/ }, {
       "a key with a NULL behind it": key(publicKey.subarray(2), NULL),
       "a key with an unused bit": key(P256, derBitString(1, point)),
       "a key that is bytes": key(P256, der(Tag.octetString, point)),
       "a key of no bits": key(P256, der(Tag.bitString)),
       "no key": key(),
     }],
-    [UNREADABLE, {
+    [REFUSED, {
       "serial number that is bytes": { serial: der(Tag.octetString, U(5)) },
       "empty field of extensions": { extensionsField: der(Tag.context | 3) },
       "basic constraints that are none": only(derExtension("2.5.29.19", true, U(0xff)), usages),
@@ -207,24 +189,16 @@ function retouched(cert: Uint8Array): readonly Group<Uint8Array>[] {
   const whole = (...parts: readonly Uint8Array[]): Uint8Array => der(Tag.sequence, body, ...parts);
   const content = cert.subarray(4);
   return [
-    [{ fault: /there is trailing data after it/ }, {
+    [REFUSED, {
       "NULL behind it": concat(cert, NULL),
       "itself behind it": concat(cert, cert),
-    }],
-    [{ fault: /there is trailing data after its signature/ }, {
       "an element more": der(Tag.sequence, content, NULL),
-    }],
-    [{ fault: /a length in it is not minimally encoded/ }, {
       "a length of three bytes": concat(U(Tag.sequence, 0x83, 0), cert.subarray(2)),
       "a long length of its signature": whole(
         ECDSA_SHA256,
         U(Tag.bitString, 0x81, signature.length + 1, 0, ...signature),
       ),
-    }],
-    [{ fault: /a length in it is malformed/ }, {
       "a length without end": concat(U(Tag.sequence, 0x80), content, U(0, 0)),
-    }],
-    [{ fault: /it names two signature algorithms/ }, {
       "a NULL for its algorithm": whole(
         der(Tag.sequence, algorithm.subarray(2), NULL),
         derBitString(0, signature),
@@ -233,17 +207,9 @@ function retouched(cert: Uint8Array): readonly Group<Uint8Array>[] {
         der(Tag.sequence, derOid("1.2.840.10045.4.3.3")),
         derBitString(0, signature),
       ),
-    }],
-    [{ fault: /its signature has unused bits/ }, {
       "an unused bit of its signature": whole(ECDSA_SHA256, derBitString(1, signature)),
-    }],
-    [{ fault: /expected tag 3 / }, {
       "a signature that is bytes": whole(ECDSA_SHA256, der(Tag.octetString, U(0), signature)),
-    }],
-    [REFUSED, {
       "NULL behind its signature": whole(ECDSA_SHA256, derBitString(0, concat(signature, NULL))),
-    }],
-    [UNREADABLE, {
       "the last byte cut off": cert.subarray(0, -1),
       "three bytes in its place": U(1, 2, 3),
       "nothing in its place": U(),
