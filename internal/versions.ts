@@ -6,7 +6,7 @@ import denoJson from "../deno.json" with { type: "json" };
 /** Version of this package. */
 export const VERSION: string = denoJson.version;
 
-/** The minor release of this package, such as `"0.3"`. */
+/** The minor release of this package, such as `"0.4"`. */
 export const MINOR_RELEASE: string = VERSION.split(".", 2).join(".");
 
 /**

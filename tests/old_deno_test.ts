@@ -1,4 +1,4 @@
-/** A Deno that is too old is told so, before it can crash in its TLS. */
+/** A Deno that is too old is told so, before it uses its faulty TLS. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ import { Client, Scheduler } from "${import.meta.resolve("../mod.ts")}";
 const as = (deno) => Object.defineProperty(Deno, "version", { value: { ...Deno.version, deno } });
 const tried = (started) => started.then((role) => role.close().then(() => "ok"), (e) => e.code + " " + e.message);
 await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
-for (const version of ["2.8.0", "2.9.5", "2.9.6+1a2b3c4", "2.10.0", "3.0.0-rc.1"]) {
+for (const version of ["2.8.0", "2.9.9", "2.9.10+1a2b3c4", "2.10.0", "3.0.0-rc.1"]) {
   as(version);
   console.log(await tried(Client.connect(scheduler.address)));
 }
@@ -26,5 +26,5 @@ Deno.test("Roles and clients refuse to run on a Deno version that is too old, an
     [refused, refused, "ok", "ok", "ok", refused],
     stderr,
   );
-  assertMatch(lines[0] ?? "", /needs Deno 2\.9\.6 or later, and this is 2\.8\.0: .*deno upgrade/);
+  assertMatch(lines[0] ?? "", /needs Deno 2\.9\.10 or later, and this is 2\.8\.0: .*deno upgrade/);
 });

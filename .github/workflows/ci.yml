@@ -21,14 +21,14 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # As root: the script installs packages, and some tests create namespaces and mounts.
       - run: sudo env "PATH=$PATH" bash .ci/run
 
@@ -42,10 +42,10 @@ jobs:
     # docs/platforms.md lists what is known to work on each platform.
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.6
+          deno-version: v2.9.10
       - run: deno task test
       - run: deno task test integration
         if: ${{ !cancelled() }}
@@ -55,10 +55,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.6
+          deno-version: v2.9.10
       - run: |
           deno eval 'const { links: _, ...c } = JSON.parse(Deno.readTextFileSync("deno.json")); Deno.writeTextFileSync("real-std.json", JSON.stringify(c))'
       - run: deno test -A --no-lock --config real-std.json

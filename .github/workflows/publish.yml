@@ -1,6 +1,6 @@
 name: publish
 
-# A tag such as v0.3.0 publishes that version to JSR (docs/releasing.md).
+# A tag such as v0.4.0 publishes that version to JSR (docs/releasing.md).
 on:
   push:
     tags: ["v*"]
@@ -15,10 +15,10 @@ jobs:
     timeout-minutes: 45
     environment: jsr
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.6
+          deno-version: v2.9.10
       - name: The tag names the version, and the changelog has it
         run: |
           version="$(deno eval 'console.log(JSON.parse(Deno.readTextFileSync("deno.json")).version)')"

@@ -34,7 +34,7 @@ export interface JavascriptHandshake {
   readonly protocol: 1;
   /** Sent and never read. Without it, release 0.2 would hang up before it hears why it is refused. */
   readonly wire?: 22;
-  /** The sender's version of this package, such as `"0.3.0"`. A peer without one is refused. */
+  /** The sender's version of this package, such as `"0.4.0"`. A peer without one is refused. */
   readonly version?: string;
   /** Limits on the messages that the sender accepts. Absent: no limits. */
   readonly limits?: CommMessageLimits;

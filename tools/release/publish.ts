@@ -56,7 +56,7 @@ export async function checkPublish(publishes = false): Promise<PublishResult> {
 
 /**
  * Returns the reason, on one line, if the output of `deno publish` says that Deno could not download the jsr
- * CLI, which newer versions run to publish. Returns undefined for every other failure.
+ * CLI, which it runs to publish. Returns undefined for every other failure.
  */
 export function failedDownload(output: string): string | undefined {
   const found = /^error: (Failed (?:resolving|downloading) the jsr CLI.*)(?:\s+Caused by:\s+(?:0: )?(.+))?/m

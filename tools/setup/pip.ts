@@ -1,11 +1,7 @@
-/**
- * Installs a program from PyPI into the user's cache, at an exact version.
- *
- * `deno run -A tools/setup/pip.ts NAME VERSION` prints the path of the program.
- */
+/** Installs a program from PyPI into the user's cache, at an exact version. */
 
 import { cacheFolder } from "./cache_folder.ts";
-import { printLine, run } from "../common/run.ts";
+import { run } from "../common/run.ts";
 
 /**
  * Returns the path of the native program `name` of the package `name`; installs the package if necessary.
@@ -21,10 +17,4 @@ export async function pipProgram(name: string, version: string): Promise<string>
   const { code, output } = await run(["python3", "-m", "pip", ...install], { quiet: true, limit: 5 });
   if (code !== 0) throw new Error(`pip cannot install ${name} ${version}:\n${output}`);
   return program;
-}
-
-if (import.meta.main) {
-  const [name, version] = Deno.args;
-  if (name === undefined || version === undefined) throw new Error("Usage: tools/setup/pip.ts NAME VERSION");
-  printLine(await pipProgram(name, version));
 }

@@ -1,5 +1,5 @@
 # A scheduler and workers. Certificates come from two secrets, so that a worker never sees the scheduler's key:
-#   deno run --allow-read=certs --allow-write=certs jsr:@dask/distributed@0.3.0/security/create certs
+#   deno run --allow-read=certs --allow-write=certs jsr:@dask/distributed@0.4.0/security/create certs
 #   kubectl create secret generic dask-scheduler-tls \
 #     --from-file=certs/ca.pem --from-file=certs/scheduler.pem --from-file=certs/scheduler.key
 #   kubectl create secret generic dask-worker-tls \
@@ -44,7 +44,7 @@ spec:
       }
       containers:
         - name: scheduler
-          image: registry.example/dask:0.3.0
+          image: registry.example/dask:0.4.0
           args:
             - scheduler
             - --journal=/journal/journal.db
@@ -106,7 +106,7 @@ spec:
       terminationGracePeriodSeconds: 30 # it hands its results to other workers for up to 10 s
       containers:
         - name: worker
-          image: registry.example/dask:0.3.0
+          image: registry.example/dask:0.4.0
           args:
             - worker
             - tls://dask-scheduler:8786

@@ -3,7 +3,7 @@
 # Like the chart, this uses plain text: whoever can reach the pods can run code on them. dask.yaml uses TLS.
 # The scheduler has no journal, because the chart starts a new scheduler before it ends the old one.
 scheduler:
-  image: { repository: registry.example/dask, tag: 0.3.0 }
+  image: { repository: registry.example/dask, tag: 0.4.0 }
   # These follow the chart's own flags, and replace them.
   extraArgs: [--protocol=tcp, "--dashboard-address=http://0.0.0.0:8787"]
   env:
@@ -14,7 +14,7 @@ scheduler:
   livenessProbe: { httpGet: { path: /health, port: 8787 } }
   readinessProbe: { httpGet: { path: /health/ready, port: 8787 } }
 worker:
-  image: { repository: registry.example/dask, tag: 0.3.0 }
+  image: { repository: registry.example/dask, tag: 0.4.0 }
   # The chart passes --no-dashboard, which here also turns off /health and /metrics.
   extraArgs: [--protocol=tcp, --dashboard, "--dashboard-address=http://0.0.0.0:8790"]
   env:

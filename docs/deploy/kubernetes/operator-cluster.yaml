@@ -17,7 +17,7 @@ spec:
         - { name: journal, persistentVolumeClaim: { claimName: simple-journal } }
       containers:
         - name: scheduler
-          image: registry.example/dask:0.3.0
+          image: registry.example/dask:0.4.0
           args:
             - dask-scheduler
             - --host=0.0.0.0
@@ -53,7 +53,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: registry.example/dask:0.3.0
+          image: registry.example/dask:0.4.0
           # The operator sets DASK_WORKER_NAME and DASK_SCHEDULER_ADDRESS.
           args: [dask-worker, --name=$(DASK_WORKER_NAME), "--dashboard-address=http://0.0.0.0:8788"]
           env:
