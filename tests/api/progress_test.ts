@@ -76,6 +76,7 @@ Deno.test("progressOf ends as soon as its tasks finish, without waiting for the 
     assertEquals((await reports.next()).value?.status, "running");
     const [rest] = await Promise.all([Array.fromAsync(reports), client.event(name).set()]);
     assertEquals(rest.map(({ status }) => status), [end]);
+    if (end === "error") assertEquals(task.status, end);
   }
 });
 
@@ -126,6 +127,7 @@ Deno.test("progressOf reports a finished input that fails when it is recomputed"
   await cluster.addWorker();
   const last = (await Array.fromAsync(reports)).at(-1);
   assertEquals([last?.status, last?.failed], ["error", input.key]);
+  assertEquals(total.status, "error");
 });
 
 Deno.test("progress groups tasks by their key option, and shows the rate, the time left and failed attempts", async () => {
@@ -165,6 +167,7 @@ Deno.test("progressOf with failFast: false follows a job to its end, and counts 
       assertEquals([last?.status, last?.failedTasks], ["error", copies]);
       assertEquals(last?.byName["square"], { all: 20 * copies, done: 19 * copies });
     }
+    assertEquals(results[2]?.status, "error");
   }
 });
 
@@ -173,6 +176,7 @@ Deno.test("progress says that it stops at a failure", async () => {
   using log = new LogWatch();
   await progress(cluster.client.map(failAt2, Array(20).keys()));
   assertMatch(log.lines.join("\n"), /^Stopped at the first failure.*failFast: false/m);
+  await cluster.close({ cancel: true });
 });
 
 Deno.test("Log lines appear above the bars of progress, and none is erased", async () => {
