@@ -380,7 +380,9 @@ export class TaskSubmitter {
   }
 
   #register(fn: NamedFunctionBody, task: PreparedTask): KeyState { // hot: per task
-    const { row, inputs, definition, wrapper = fn } = task;
+    const { row, inputs, wrapper = fn } = task;
+    // A call that may not rerun must not share a task that may.
+    const definition = task.definition && `${task.definition}${this.#annotations.rerun ?? ""}`;
     const { sharedTasks } = this.#host;
     const mayShare = this.pure || definition !== undefined;
     const before = mayShare ? this.#host.tasks.get(row[0]) : undefined;
