@@ -19,6 +19,7 @@ import {
   type UpdateGraph,
   VARIANTS_MAX,
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { PART_SIZE } from "../../protocol/messages/types/message_splitting.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
@@ -42,6 +43,12 @@ const PASSED_MAX = 1000;
  * options. A longer list may make the message too large, which would fail the other tasks too.
  */
 const SHARED_NAMES_MAX = 100;
+/**
+ * Maximum number of tasks with `rerun: false` in a graph, so that it is not split even if each brings a
+ * function. A graph of which only some parts have arrived is sent again whole after a reconnect. That would
+ * start its first tasks anew if the scheduler has forgotten them meanwhile, as in a cluster's restart.
+ */
+const ONCE_TASKS_MAX = PART_SIZE / 2;
 
 /** {@linkcode UpdateGraph} while rows are added to it. */
 interface GrowingGraph extends UpdateGraph {
@@ -76,6 +83,8 @@ export class Outbox {
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
   #graph: GrowingGraph | undefined = undefined;
+  /** Number of tasks with `rerun: false` in the last graph. */
+  #onceTasks = 0;
   /**
    * The last messages other than graphs, if they are releases that more keys may be added to: one for the
    * results that the program has read, and one for the others.
@@ -111,6 +120,7 @@ export class Outbox {
       graph && graph === this.#messages.at(-1),
       "A task is added to a graph that is not the last message in the outbox",
     );
+    if (annotations.rerun === false && ++this.#onceTasks === ONCE_TASKS_MAX) this.endGraph();
     if (!hasBody) graph.functions.push(fn.labels ? [fn.hash, fn.body, fn.labels] : [fn.hash, fn.body]);
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
@@ -288,10 +298,12 @@ export class Outbox {
     };
     this.#messages.push(graph);
     this.#graph = graph;
+    this.#onceTasks = 0;
   }
 }
 
 /** Whether tasks with these different options can be in one graph. */
 function mayShare(a: GraphAnnotations, b: GraphAnnotations): boolean {
-  return a.priority === b.priority && [a, b].every(({ workers = [] }) => workers.length <= SHARED_NAMES_MAX);
+  return a.priority === b.priority && a.rerun === b.rerun &&
+    [a, b].every(({ workers = [] }) => workers.length <= SHARED_NAMES_MAX);
 }

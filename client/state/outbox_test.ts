@@ -26,13 +26,20 @@ Deno.test("Outbox gives no task an annotation of its neighbour, whichever that i
     limit: { concurrency: 1 },
     pure: true,
     named: true,
+    rerun: false,
   };
   for (const [name, value] of Object.entries(all)) {
     const given = [{}, { [name]: value }, {}];
     const apart = given.map((annotations) => [annotations]);
-    assertEquals(optionsSent(given), name === "priority" ? apart : [given]);
+    assertEquals(optionsSent(given), name === "priority" || name === "rerun" ? apart : [given]);
     assertEquals(optionsSent(given, false), apart, "for Dask's scheduler");
   }
+});
+
+Deno.test("Outbox keeps graphs of tasks that may not rerun too small to be split", () => {
+  const sizes = (annotations: GraphAnnotations) =>
+    optionsSent(Array(1200).fill(annotations)).map(({ length }) => length);
+  assertEquals([sizes({ rerun: false }), sizes({})], [[500, 500, 200], [1200]]);
 });
 
 Deno.test("Outbox puts up to 16 different sets of options into one graph, however often each comes", () => {
