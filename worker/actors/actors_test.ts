@@ -126,7 +126,8 @@ function silentExecutor({ onOutcomes, onSecede }: Parameters<StartExecutor>[0]) 
     functions,
     onSecede,
     execute: (batch: readonly ExecutionRequest[]) => void keys.push(...batch.map(({ key }) => key)),
-    answer: () => onOutcomes(keys.splice(0).map((key) => ({ kind: "withdrawn", key, runId: 1 }))),
+    answer: (kind = "withdrawn") =>
+      onOutcomes(keys.splice(0).map((key) => ({ kind: kind as "withdrawn", key, runId: 1 }))),
     addFunction: (hash: FunctionHash) => void functions.add(hash),
     removeFunctions: (hashes: readonly FunctionHash[]) => hashes.forEach((hash) => functions.delete(hash)),
     interrupt: () => {},
@@ -179,12 +180,13 @@ Deno.test("Actors does not construct an actor that was cancelled while queued", 
 Deno.test("Actors assigns no new actors to a thread until a busy actor and its functions are dropped", async () => {
   const { actors, threads, make } = silentActors();
   await using _ = actors;
-  await make("busy");
   await make("staying");
+  threads[0]?.answer("success");
+  await make("busy");
   actors.abandon("busy" as Key);
   await make("meanwhile");
   threads[0]?.answer();
-  assertEquals<unknown>(threads[0]?.functions, new Set(["drop-actor", "make-actor-2", "call-actor-2"]));
+  assertEquals<unknown>(threads[0]?.functions, new Set(["drop-actor", "make-actor-1", "call-actor-1"]));
   await make("later");
   assertEquals<unknown>(threads.map(({ keys }) => keys), [["later"], ["meanwhile"]]);
 });
