@@ -32,6 +32,7 @@ export type {
   Columns,
   ColumnType,
   ReadCsvOptions,
+  ReadNdjsonOptions,
   ReadOptions,
   ReadParquetOptions,
   ReadTextOptions,

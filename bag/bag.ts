@@ -47,8 +47,13 @@ import type { Submitter } from "../client/client.ts";
 /** What the function of `flatMap`, `mapBatches` or `mapPartitions` returns. */
 export type Rows<T> = Iterable<T> | AsyncIterable<T> | PromiseLike<Iterable<T> | AsyncIterable<T>>;
 
-/** What `topK` can rank by. */
-export type Score = number | bigint | string | Date;
+/** What `topK` can rank by: also a `Temporal.Instant` or a `Temporal.PlainTime`. */
+export type Score =
+  | number
+  | bigint
+  | string
+  | Date
+  | { readonly [Symbol.toStringTag]: "Temporal.Instant" | "Temporal.PlainTime" };
 
 /**
  * What `sortBy` can sort by. Strings are compared by their UTF-16 code units, as with `<`, and arrays item by

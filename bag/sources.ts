@@ -7,6 +7,7 @@ import type {
   Columns,
   PathOf,
   ReadCsvOptions,
+  ReadNdjsonOptions,
   ReadParquetOptions,
   ReadTextOptions,
   RowOf,
@@ -92,6 +93,15 @@ export function readText(client: Submitter, paths: Paths, options: ReadTextOptio
 }
 
 /**
+ * Returns a Bag of some properties of the objects in files with one JSON value per line. A row is bad if a
+ * value does not have the type of its column. Decimals and times keep all their digits.
+ */
+export function readNdjson<const C extends ParquetColumns, const P extends boolean | string = false>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadNdjsonOptions<C> & { readonly columns: C; readonly includePath?: P | undefined },
+): Bag<ParquetRow<C> & PathOf<P>>;
+/**
  * Returns a Bag of the values in files with one JSON value per line. `T` is not checked against them.
  *
  * ```ts
@@ -106,11 +116,8 @@ export function readText(client: Submitter, paths: Paths, options: ReadTextOptio
  * await Deno.remove(path);
  * ```
  */
-export function readNdjson<T = unknown>(
-  client: Submitter,
-  paths: Paths,
-  options: ReadTextOptions = {},
-): Bag<T> {
+export function readNdjson<T = unknown>(client: Submitter, paths: Paths, options?: ReadTextOptions): Bag<T>;
+export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions = {}): Bag<unknown> {
   return read("readNdjson", client, sourceOf("ndjson", paths, options));
 }
 

@@ -1,9 +1,11 @@
 /** Columns in the names of folders, such as `year=2024/`, as Hive, Spark, pyarrow and DuckDB write them. */
 
+import { isInstant, nanosOfPlainTime } from "../internal/temporal.ts";
 import type { FileInfo } from "../storage/storage.ts";
 import { BadValue, nameSearch } from "./common/columns.ts";
 import { converterOf } from "./csv/csv_values.ts";
 import type { ColumnType, ColumnValues, Source } from "./common/format.ts";
+import { TEXT_TYPE } from "./common/parquet_columns.ts";
 import { BadFileError, type FileColumn, quoted } from "./common/reader.ts";
 import { BadRowError, typeName } from "./common/writer.ts";
 
@@ -11,15 +13,6 @@ import { BadRowError, typeName } from "./common/writer.ts";
 export const HIVE_FOLDER = /^([^=]+)=([^=]*)$/;
 const NULL = "__HIVE_DEFAULT_PARTITION__";
 const NOT_NULLABLE = new BadValue('is null. To allow that, add "?" to its type.');
-/** The type in which the text is read, for each type of a column that does not stay text. */
-const PLAIN_TYPES: Readonly<Record<string, keyof ColumnValues>> = {
-  number: "number",
-  int32: "number",
-  bigint: "bigint",
-  boolean: "boolean",
-  date: "date",
-  day: "date",
-};
 
 /** A file, with the text of each column in its path; `null` for a missing value. */
 export interface HiveFile {
@@ -98,23 +91,21 @@ export function folderValues(
 
 type Converter = (text: string | null) => unknown;
 
-/** @param type A type of CSV, or the kind of one of Parquet. */
-function textConverter(type: string, { format, options: { dateFormat, nulls } }: Source): Converter {
-  const [base, mark] = [type.replace("?", ""), type.endsWith("?") ? "?" : ""];
-  const as = (plain: string): Converter => {
-    const convert = converterOf(`${plain}${mark}` as ColumnType, { decimal: ".", dateFormat, nulls });
-    // Only CSV has no null apart from the empty string.
-    const ofNull = mark === "" && format !== "csv" ? NOT_NULLABLE : convert("");
-    return (text) => text === null ? ofNull : plain === "string" && text === "" ? text : convert(text);
-  };
-  if (!base.startsWith("timestamp")) return as(PLAIN_TYPES[base] ?? "string");
-  const toDate = as("date");
+/** @param type A column type. The text stays as it is for one that CSV lacks. */
+function textConverter(
+  type: string,
+  { format, options: { dateFormat, nulls, isForTable } }: Source,
+): Converter {
+  const mark = type.endsWith("?") ? "?" : "";
+  const plain = TEXT_TYPE.accepts(type) ? type as ColumnType : `string${mark}` as const;
+  const convert = converterOf(plain, { decimal: ".", dateFormat, nulls, isForTable });
+  // Only CSV has no null apart from the empty string.
+  const ofNull = mark === "" && format !== "csv" ? NOT_NULLABLE : convert("");
   return (text) => {
-    if (text !== null && /^-?\d+$/.test(text)) return BigInt(text);
-    const [date, fraction = ""] = [toDate(text), /:\d\d\.\d{3}(\d{1,6})/.exec(text ?? "")?.[1]];
-    return date instanceof Date
-      ? BigInt(date.getTime()) * 1_000_000n + BigInt(fraction.padEnd(6, "0"))
-      : date;
+    if (text === null) return ofNull;
+    // A writer names a folder after the `bigint` of such a column.
+    if (plain.startsWith("timestamp") && /^-?\d+$/.test(text)) return BigInt(text);
+    return plain.startsWith("string") && text === "" ? text : convert(text);
   };
 }
 
@@ -146,6 +137,8 @@ export function folderOf(
   if (value instanceof Date && !Number.isNaN(value.getTime())) {
     return [named(encoded(value.toISOString().replace("T00:00:00.000Z", ""))), "date"];
   }
+  if (isInstant(value)) return [named(encoded(String(value))), "instant(ns)"];
+  if (nanosOfPlainTime(value) !== undefined) return [named(encoded(String(value))), "time(ns)"];
   const type = typeof value;
   if (
     type === "number" || type === "bigint" || type === "boolean" ||

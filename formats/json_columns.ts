@@ -1,61 +1,135 @@
-/** Gives the objects of NDJSON declared columns, as a Table needs them. Bags take the values as they are. */
+/** Gives the objects of NDJSON the columns of the option `columns`. Without it, values stay as they are. */
 
-import { BadValue } from "./common/columns.ts";
+import { BadValue, rowTemplate } from "./common/columns.ts";
 import type { Split } from "./common/format.ts";
-import { type Declared, declaredFields, type Field } from "./common/parquet_columns.ts";
+import { isRawJSON, parseExactJson, parseJson } from "./common/json.ts";
+import { type Declared, declaredFields, declaredName, type Field } from "./common/parquet_columns.ts";
 import { type FileColumn, quoted } from "./common/reader.ts";
+import { isTimeKind } from "./common/times.ts";
 import { BadRowError, typeName } from "./common/writer.ts";
-import { dateParser } from "./csv/csv_dates.ts";
+import { timeParser } from "./csv/csv_dates.ts";
+import { decimalText } from "./parquet/parquet_decimals.ts";
 import { encoderOf } from "./parquet/parquet_encoders.ts";
 
-const parseDate = dateParser("YYYY-MM-DD");
+/** Returns a value in the type of its column, or throws a `BadRowError`. */
+type Convert = (value: unknown) => unknown;
+
+/** How the lines of a split become rows. */
+export interface LineReader {
+  /** Parses a line, or throws a `SyntaxError`. */
+  parse(line: string): unknown;
+  /** Gives a parsed line the columns, or returns a {@linkcode BadValue} that says why it can't. */
+  convert(value: unknown): unknown;
+}
+
+/** Carries a {@linkcode BadValue} that must not be skipped out of a nested value. */
+class NeedsOtherType extends BadRowError {}
 
 /** Returns the columns of the option `columns`. Any of them may come from a folder. */
 export function jsonColumnsOf({ options: { columns = {} } }: Split): FileColumn[] {
   return declaredFields(columns).map(({ name, type }) => (
-    { name, type: type.kind + (type.isNullable ? "?" : ""), isInFile: false }
+    { name, type: declaredName(type) + (type.isNullable ? "?" : ""), isInFile: false }
   ));
 }
 
-/** Returns a function that gives a parsed value the split's columns, or says why it is a bad row. */
-export function rowConverter({ options: { columns }, fromFolders = {} }: Split): (value: unknown) => unknown {
-  if (columns === undefined) return (value) => value;
-  const fields = declaredFields(columns).map((field) => ({
-    ...field,
-    check: encoderOf(field.name, field.type),
-  }));
-  return (row) => {
-    if (!isObject(row)) return new BadValue(`the line has ${typeName(row)}, not an object.`);
+/** Returns the reader of a split's lines. */
+export function lineReader(
+  { options: { columns, isForTable = false }, fromFolders = {} }: Split,
+): LineReader {
+  if (columns === undefined) return { parse: parseJson, convert: (value) => value };
+  const declared = declaredFields(columns);
+  const fields = declared.map((field) => ({ ...field, convert: converterOf(field, isForTable) }));
+  const template = rowTemplate(declared.map(({ name }) => name));
+  const convert = (value: unknown): unknown => {
+    if (!isObject(value)) return new BadValue(`the line has ${typeName(plain(value))}, not an object.`);
+    const row = { ...template };
     try {
-      for (const { name, type, check } of fields) { // hot: per value
-        if (Object.hasOwn(row, name)) check(row[name] = converted(row[name], { name, type }));
-        else if (!Object.hasOwn(fromFolders, name) && !type.isNullable) {
+      for (const { name, type, convert } of fields) { // hot: per value
+        if (Object.hasOwn(value, name)) row[name] = convert(value[name]);
+        else if (Object.hasOwn(fromFolders, name)) delete row[name];
+        else if (!type.isNullable) {
           return new BadValue(`the row has no property ${quoted(name)}. To allow that, add "?" to its type.`);
         }
       }
       return row;
     } catch (error) {
-      if (error instanceof BadRowError) return new BadValue(error.message);
+      if (error instanceof BadRowError) return new BadValue(error.message, error instanceof NeedsOtherType);
       throw error;
     }
   };
+  return {
+    parse: declared.some(({ type }) => needsDigits(type, isForTable)) ? parseExactJson : parseJson,
+    convert,
+  };
 }
 
-/** Parses the dates in a value, and drops the fields of its objects that were not declared. */
-function converted(value: unknown, { name, type }: Field<Declared>): unknown {
-  if (type.kind === "list" && Array.isArray(value)) {
-    return value.map((item) => converted(item, { name, type: type.item }));
+/** Whether a type holds numbers that a double may not. The `JSON` of a Table is text, and so it does. */
+function needsDigits(type: Declared, isForTable: boolean): boolean {
+  if ("item" in type) return needsDigits(type.item, isForTable);
+  if ("fields" in type) return type.fields.some((field) => needsDigits(field.type, isForTable));
+  return type.kind === "decimal" || type.kind === "json" && isForTable;
+}
+
+/** Values must fit their type as for `writeParquet`. Fields that were not declared are dropped. */
+function converterOf({ name, type }: Field<Declared>, isForTable: boolean): Convert {
+  const check = encoderOf(name, type);
+  const checked: Convert = (given) => {
+    const value = plain(given);
+    check(value);
+    return value ?? null;
+  };
+  if (isTimeKind(type.kind)) {
+    const parse = timeParser(type.kind, { dateFormat: "YYYY-MM-DD", isForTable });
+    return (value) => {
+      if (typeof value !== "string") return checked(value);
+      const time = parse(value);
+      if (!(time instanceof BadValue)) return time;
+      const message = `${quoted(value)} in ${quoted(name)} ${time.message}`;
+      throw time.isAmbiguous ? new NeedsOtherType(message) : new BadRowError(message);
+    };
   }
-  if (type.kind === "struct" && isObject(value)) {
-    const present = type.fields.filter(({ name }) => Object.hasOwn(value, name));
-    return Object.fromEntries(present.map((field) => [field.name, converted(value[field.name], field)]));
+  switch (type.kind) {
+    case "list": {
+      const convert = converterOf({ name: `${name}[]`, type: type.item }, isForTable);
+      return (value) => Array.isArray(value) ? value.map(convert) : checked(value);
+    }
+    case "struct": {
+      const fields = type.fields.map((field) =>
+        [field.name, converterOf({ ...field, name: `${name}.${field.name}` }, isForTable)] as const
+      );
+      return (value) =>
+        isObject(value)
+          ? Object.fromEntries(
+            fields.map(([key, convert]) => [key, convert(Object.hasOwn(value, key) ? value[key] : null)]),
+          )
+          : checked(value);
+    }
+    case "decimal":
+      return (value) => {
+        const units = check(isRawJSON(value) ? value.rawJSON : value) as bigint | null;
+        return units === null ? null : decimalText(units, type.scale);
+      };
+    case "json":
+      return isForTable ? (value) => (check(value), value) : allPlain;
+    case "bigint":
+    case "int32":
+      return (value) => check(plain(value));
+    default:
+      return checked;
   }
-  if (typeof value !== "string" || (type.kind !== "date" && type.kind !== "day")) return value;
-  const date = parseDate(value);
-  if (date instanceof BadValue) throw new BadRowError(`${quoted(value)} in ${quoted(name)} ${date.message}`);
-  return date;
+}
+
+/** Returns a number that `parseExactJson` has kept as text as `parseJson` gives it. */
+function plain(value: unknown): unknown {
+  return typeof value === "object" && isRawJSON(value) ? parseJson(value.rawJSON) : value;
+}
+
+function allPlain(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(allPlain);
+  if (!isObject(value)) return plain(value);
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, allPlain(part)]));
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !isRawJSON(value);
 }

@@ -4,11 +4,10 @@ import { messageOf } from "../internal/errors.ts";
 import { displayUrl, type Storage } from "../storage/storage.ts";
 import { BadValue } from "./common/columns.ts";
 import type { SkippedRow, Split } from "./common/format.ts";
-import { parseJson } from "./common/json.ts";
 import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
 import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
-import { jsonColumnsOf, rowConverter } from "./json_columns.ts";
+import { jsonColumnsOf, type LineReader, lineReader } from "./json_columns.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
@@ -54,13 +53,16 @@ export const ndjsonReader: Reader = {
 
   async *read(storage, split, onSkip) {
     const text = open(storage, split, onSkip);
-    const convert = rowConverter(split);
+    const reader = lineReader(split);
     for await (const lines of linesOf(text, split)) {
       const [rows, numbers]: [unknown[], number[]] = [[], []];
       for (let index = 0; index < lines.length; index++) {
         const line = lines[index]?.trim() ?? ""; // also removes the BOM of a concatenated file
         if (line === "") continue;
-        const row = rowOf(line, convert);
+        const row = rowOf(line, reader);
+        if (row instanceof BadValue && row.isAmbiguous) {
+          throw await text.fault(text.line + index, row.message);
+        }
         if (row instanceof BadValue) await text.badRow(text.line + index, row.message);
         else {
           rows.push(row);
@@ -72,10 +74,10 @@ export const ndjsonReader: Reader = {
   },
 };
 
-function rowOf(line: string, convert: (value: unknown) => unknown): unknown { // hot: per row
+function rowOf(line: string, { parse, convert }: LineReader): unknown { // hot: per row
   let value: unknown;
   try {
-    value = parseJson(line);
+    value = parse(line);
   } catch (error) {
     return new BadValue(`the line is not JSON (${messageOf(error)}).`);
   }

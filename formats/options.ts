@@ -18,17 +18,14 @@ import {
 import type { S3Options } from "../storage/backend.ts";
 import { absoluteUrl, schemeOf } from "../storage/storage.ts";
 import type { Sink, SinkOptions, Source, SourceOptions } from "./common/format.ts";
-import { PARQUET_COLUMNS } from "./common/parquet_columns.ts";
+import { PARQUET_COLUMNS, TEXT_TYPE } from "./common/parquet_columns.ts";
 
-const TYPE = oneOf(
-  ...["string", "number", "bigint", "boolean", "date"].flatMap((type) => [type, `${type}?`]),
-);
 const COLUMNS: Validator = {
   wanted: 'an object with a type for each column, such as { city: "string", amount: "number?" }',
   accepts: (value) =>
     RECORD.accepts(value) && Object.keys(value as object).length > 0 &&
-    Object.values(value as object).every(TYPE.accepts),
-  parts: TYPE,
+    Object.values(value as object).every(TEXT_TYPE.accepts),
+  parts: TEXT_TYPE,
 };
 const NAMES = listOf("column names", STRING, 1, 100_000);
 const DELIMITER: Validator = {
@@ -88,7 +85,7 @@ const partitionBy = listOf("column names", PARTITION_NAME, 1, 100);
 
 const SOURCES: { [F in keyof SourceOptions]: Validators<SourceOptions[F]> } = {
   text: READ_TEXT,
-  ndjson: READ_TEXT,
+  ndjson: { ...READ_TEXT, columns: PARQUET_COLUMNS },
   json: READ_TEXT,
   csv: {
     ...READ_TEXT,

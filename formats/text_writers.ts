@@ -1,6 +1,7 @@
 /** Writes text, NDJSON and CSV, as UTF-8 with LF line ends. */
 
 import { needsEscape } from "./common/formulas.ts";
+import { timestampText } from "./common/times.ts";
 import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./common/writer.ts";
 
 const UTF8 = new TextEncoder();
@@ -44,10 +45,18 @@ export async function* encodeCsv(batches: Batches, encoding: Encoding): AsyncGen
     // Readers ignore a record with only delimiters as a blank line.
     return `${record.length < values.length ? '""' : ""}${record}\n`;
   };
+  // A count of nanoseconds would be taken for one in the unit of the type's name.
+  const timestamps = Object.values(Array.isArray(columns) ? {} : columns ?? {})
+    .flatMap((type, index) => String(type).startsWith("timestamp") ? index : []);
+  const withTimestamps = (values: readonly unknown[]) =>
+    timestamps.length === 0 ? values : values.map((value, index) => {
+      const text = typeof value === "bigint" && timestamps.includes(index) && timestampText(value);
+      return typeof text === "string" ? text : value;
+    });
   let table: Table | undefined;
   for await (const batch of batches) {
     let text = table === undefined ? recordOf((table = new Table(encoding, batch[0])).names) : "";
-    for (const row of batch) text += recordOf(table.valuesOf(row));
+    for (const row of batch) text += recordOf(withTimestamps(table.valuesOf(row)));
     yield UTF8.encode(text);
   }
   if (table === undefined && columns !== undefined) {

@@ -126,7 +126,11 @@ Deno.test("Parquet's decimals, times, lists and structs are written and read exa
   assertEquals(await readRows("parquet", url, { columns: { id: "bigint", price: "number", at: "string" } }), [
     { id: 12345678901234567891n, price: 590.73, at: "1970-01-01T00:00:00.000001001Z" },
   ]);
-  await assertRejects(() => readRows("parquet", url), BadFileError, "would be rounded");
+  await assertRejects(
+    () => readRows("parquet", url, { columns: { id: "json" } }),
+    BadFileError,
+    "would be rounded",
+  );
   const zeros = [0, -0, 0, -0].map((zero) => ({ zero }));
   assertEquals(await readRows("parquet", await writeRows("parquet", folder.path, [zeros])), zeros);
 });

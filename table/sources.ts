@@ -18,7 +18,7 @@ export type ReadParquetOptions = Omit<ReadOptions, "badRows">;
 
 /** Options of {@linkcode readNdjson}. */
 export interface ReadNdjsonOptions extends ReadTextOptions {
-  /** The properties to read, with their types. A `"date"` or `"day"` is read from ISO 8601. */
+  /** The properties to read, with their types. Times are read from ISO 8601. */
   readonly columns: ParquetColumns;
 }
 
@@ -93,11 +93,13 @@ export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions
  * @throws {TypeError} If a path or an option is invalid.
  */
 export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions): Table {
-  const { columns, ...others } = RECORD.accepts(options) ? options : {} as ReadNdjsonOptions;
-  checkArgument("readNdjson", "columns", columns, PARQUET_COLUMNS);
-  const source = sourceOf("ndjson", paths, others);
-  const typed = { ...source.options, columns: structuredClone(columns) } as Source["options"];
-  return read("readNdjson", client, { ...source, options: typed });
+  checkArgument(
+    "readNdjson",
+    "columns",
+    RECORD.accepts(options) ? options.columns : undefined,
+    PARQUET_COLUMNS,
+  );
+  return read("readNdjson", client, sourceOf("ndjson", paths, options));
 }
 
 /**
@@ -133,5 +135,6 @@ const BAG: Validator = {
 };
 
 function read(method: string, client: Submitter, source: Source): Table {
-  return newTable(submitterOf(method, client), { method, origin: { ...source, blocks: BLOCKS } });
+  const origin = { ...source, options: { ...source.options, isForTable: true }, blocks: BLOCKS };
+  return newTable(submitterOf(method, client), { method, origin });
 }

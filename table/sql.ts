@@ -3,11 +3,15 @@
 import { wrongArgument } from "../internal/errors.ts";
 import { described } from "../internal/options/described.ts";
 import type { Validator } from "../internal/options/validators.ts";
+import { type InstantLike, isInstant } from "../internal/temporal.ts";
 import { checkArgument } from "../runtime/options/options.ts";
 import { identifier as quotedName } from "./tasks/common/sql_text.ts";
 
-/** A value that is not a list. A `Date` is a `TIMESTAMP`, and bytes are a `BLOB`. */
-export type SqlScalar = string | number | bigint | boolean | Date | Uint8Array | null;
+/**
+ * A value that is not a list. A `Date` or a `Temporal.Instant` is a `TIMESTAMP`, or with nanoseconds a
+ * `TIMESTAMP_NS`. Bytes are a `BLOB`.
+ */
+export type SqlScalar = string | number | bigint | boolean | Date | InstantLike | Uint8Array | null;
 
 /** What {@linkcode sql} takes: a value, a list of values of one type, or a part of an expression. */
 export type SqlValue = SqlScalar | readonly SqlScalar[] | Sql;
@@ -108,20 +112,27 @@ function partsOfValue(value: unknown): readonly SqlPart[] {
     if (isScalar(item)) continue;
     throw wrongArgument(
       "sql`…` takes well-formed strings, numbers, bigints of up to 128 bits, booleans, valid Dates, " +
-        `Uint8Arrays, null and lists of these, not ${described(item)}`,
+        `Instants, Uint8Arrays, null and lists of these, not ${described(item)}`,
     );
   }
   const types = new Set(
-    items.filter((item) => item !== null).map((item) => item instanceof Date || typeof item),
+    items.filter((item) => item !== null).map((item) =>
+      item instanceof Date || isInstant(item) || typeof item
+    ),
   );
   if (types.size > 1) throw wrongArgument("sql`…` takes only lists whose values have one type");
-  return [{ value: structuredClone(value) }];
+  const copies = items.map((item) => isInstant(item) ? item : structuredClone(item));
+  return [{ value: Array.isArray(value) ? copies : copies[0] }];
 }
 
 function isScalar(value: unknown): boolean {
   if (typeof value === "string") return value.isWellFormed();
   if (typeof value === "bigint") return BigInt.asIntN(128, value) === value;
   if (value instanceof Date) return !Number.isNaN(value.getTime());
+  if (isInstant(value)) {
+    const nanos = value.epochNanoseconds;
+    return nanos % 1000n === 0n || BigInt.asIntN(64, nanos) === nanos;
+  }
   return value === null || typeof value === "number" || typeof value === "boolean" ||
     value instanceof Uint8Array;
 }

@@ -6,9 +6,10 @@ import { described } from "../../internal/options/described.ts";
 import { checkNeutral, WatchedFold } from "./neutrality.ts";
 import type { Aggregate, Batches, Fold } from "./pass.ts";
 import { BATCH_ROWS, fromBytes, toBytes } from "../../collection/tasks/pieces.ts";
+import { type Comparable, comparableTime, compareKeys } from "./sort_keys.ts";
 
 /** A row with the value that `topK` ranks it by. */
-export type Scored = readonly [score: number | bigint | string, row: unknown];
+export type Scored = readonly [score: Comparable, row: unknown];
 
 /** The result of `reduce` for some partitions; null if they have no rows. */
 export type Folded = {
@@ -110,15 +111,17 @@ function compare(a: Scored[0], b: Scored[0]): number {
       `Bag.topK can't compare ${described(a)} with ${described(b)}: use scores of one type`,
     );
   }
-  return a < b ? -1 : a > b ? 1 : 0;
+  return compareKeys(a, b, 1);
 }
 
 function checkScore(given: unknown): Scored[0] {
   const score = given instanceof Date ? given.getTime() : given;
   if (typeof score === "string" || typeof score === "bigint") return score;
   if (typeof score === "number" && !Number.isNaN(score)) return score;
+  const time = comparableTime(score);
+  if (time !== undefined) return time;
   throw wrongArgument(
-    `Bag.topK can't rank a row by ${described(score)}: a score must be a number, bigint, string or date. ` +
-      "Filter such rows out first",
+    `Bag.topK can't rank a row by ${described(score)}: a score must be a number, bigint, string, Date, ` +
+      "Instant or PlainTime. Filter such rows out first",
   );
 }

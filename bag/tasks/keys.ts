@@ -1,11 +1,12 @@
 /**
  * Equality and hashes of the keys of `groupBy`, `reduceBy`, `distinct` and `join`. Primitives are equal as in
- * a `Map`. Arrays, plain objects, dates and byte arrays are equal if their contents are, because a key has no
- * identity once it is copied to another worker.
+ * a `Map`. Arrays, plain objects, times and byte arrays are equal if their contents are, because a key has no
+ * identity once it is copied to another worker. A `Date` equals the `Temporal.Instant` of its time.
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { fnv1a } from "../../internal/hash.ts";
+import { isInstant, nanosOfPlainTime, splitNanos } from "../../internal/temporal.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
 
@@ -76,10 +77,15 @@ function textOf(key: unknown, depth = 0): string {
     );
     return `{${fields.sort().join()}}`;
   }
+  if (isInstant(key)) {
+    const [millis, rest] = splitNanos(key.epochNanoseconds);
+    return rest === 0 ? `Date(${millis})` : `Date(${millis},${rest})`;
+  }
+  if (nanosOfPlainTime(key) !== undefined) return `Time(${key})`;
   throw wrongArgument(
     `A value of type ${typenameOf(key)} can't be a key of a Bag, or part of one: ` +
       (key instanceof Promise
         ? "key functions must be synchronous, so compute the key in map() first"
-        : "use primitives, arrays, plain objects, dates and Uint8Arrays"),
+        : "use primitives, arrays, plain objects, Dates, Instants, PlainTimes and Uint8Arrays"),
   );
 }

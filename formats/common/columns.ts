@@ -1,17 +1,21 @@
 /** What CSV and Parquet share about the option `columns`: types, and matching names to a file's. */
 
-import type { ColumnType, ColumnValues } from "./format.ts";
+import type { ColumnType } from "./format.ts";
+import { type Declared, parseParquetType } from "./parquet_columns.ts";
 import { quoted } from "./reader.ts";
 
 /** A value does not fit its column. The message continues a sentence that begins with the value. */
 export class BadValue {
-  /** @param isAmbiguous Whether the value has two readings. The row is then not bad, and is never skipped. */
+  /**
+   * @param isAmbiguous Whether the value has two readings, or needs another type. The row is then not bad,
+   * and is never skipped.
+   */
   constructor(readonly message: string, readonly isAmbiguous: boolean = false) {}
 }
 
-/** Separates a column type from its `?`. */
-export function parseType(type: ColumnType): { base: keyof ColumnValues; isNullable: boolean } {
-  return { base: type.replace("?", "") as keyof ColumnValues, isNullable: type.endsWith("?") };
+/** Parses a column type that its option's validator has accepted. */
+export function parseType(type: ColumnType): Declared {
+  return parseParquetType(type) as Declared;
 }
 
 /**

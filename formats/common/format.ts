@@ -13,6 +13,7 @@
  * | `commitOutput(destination, outcome): Promise<void>` | `output_folder.ts` | a task, last |
  */
 
+import type { TemporalValue } from "../../internal/temporal.ts";
 import type { FileInfo, HttpOptions, StorageOptions } from "../../storage/backend.ts";
 import type { ParquetColumns } from "./parquet_columns.ts";
 import type { InferredColumns } from "./parquet_parts.ts";
@@ -31,8 +32,26 @@ export interface ColumnValues {
   bigint: bigint;
   /** `true` or `false`. */
   boolean: boolean;
-  /** A point in time. In text it is ISO 8601, and UTC unless it has an offset. */
+  /** An integer of 32 bits. */
+  int32: number;
+  /** A point in time of whole milliseconds. In text it is ISO 8601, and UTC unless it has an offset. */
   date: Date;
+  /** A calendar day (DATE), as midnight in UTC. */
+  day: Date;
+  /** A point in time of whole microseconds, as a `Temporal.Instant`. */
+  "instant(us)": TemporalValue<"Instant">;
+  /** A point in time, as a `Temporal.Instant`. Parquet files and Tables hold those from 1677 to 2262. */
+  "instant(ns)": TemporalValue<"Instant">;
+  /** Like `"instant(us)"`, as nanoseconds since 1970. */
+  "timestamp(us)": bigint;
+  /** Like `"instant(ns)"`, as nanoseconds since 1970. */
+  "timestamp(ns)": bigint;
+  /** A time of day of whole microseconds, as a `Temporal.PlainTime`. */
+  "time(us)": TemporalValue<"PlainTime">;
+  /** A time of day, as a `Temporal.PlainTime`. */
+  "time(ns)": TemporalValue<"PlainTime">;
+  /** An exact decimal with a precision and a scale, as text. Numbers and `bigint`s can also be written. */
+  [decimal: `decimal(${number},${number})`]: string;
 }
 
 /** The type of a column. With `?`, an empty field is `null`. */
@@ -67,12 +86,18 @@ export interface ReadOptions extends StorageOptions, HttpOptions {
   readonly badRows?: "error" | "skip" | undefined;
 }
 
-/** Options of `readText`, `readNdjson` and `readJson`. */
+/** Options of the readers of text. */
 export interface ReadTextOptions extends ReadOptions {
   /** A label that `TextDecoder` knows, such as `"windows-1252"`. Default: UTF-8. A BOM overrides it. */
   readonly encoding?: string | undefined;
   /** Size limit in bytes. Default: 2 MiB for a CSV record, 16 MiB for a line, 128 MiB for a JSON array. */
   readonly maxRecordSize?: number | undefined;
+}
+
+/** Options of `readNdjson`. */
+export interface ReadNdjsonOptions<C extends ParquetColumns = ParquetColumns> extends ReadTextOptions {
+  /** The properties to read, with their types. Default: each value as it is. */
+  readonly columns?: C | undefined;
 }
 
 /** Options of `readCsv`. */
@@ -157,7 +182,7 @@ export interface WriteParquetOptions extends WriteOptions {
 /** The options of each format that can be read. */
 export interface SourceOptions {
   text: ReadTextOptions;
-  ndjson: ReadTextOptions;
+  ndjson: ReadNdjsonOptions;
   json: ReadTextOptions;
   csv: ReadCsvOptions;
   parquet: ReadParquetOptions;
@@ -183,14 +208,20 @@ export interface Source {
   /** See `FileInfo.otherVersions`; by path. */
   readonly copies?: Readonly<Record<string, readonly string[]>>;
   /** The options of the format. Those of CSV include all others. */
-  readonly options: ReadCsvOptions;
+  readonly options: ReadCsvOptions & {
+    /**
+     * Set if the rows go to a Table, whose types hold more. A `"date"` with microseconds is then a
+     * `Temporal.Instant`, and a long number in `"json"` is raw JSON.
+     */
+    readonly isForTable?: boolean | undefined;
+  };
 }
 
 /** The part of a file that one task reads. `file.url` and `start` identify it within a source. */
 export interface Split {
   readonly format: keyof SourceOptions;
   readonly file: FileInfo;
-  readonly options: ReadCsvOptions;
+  readonly options: Source["options"];
   /** The range of bytes in which the split's records begin. For Parquet, a range of rows. */
   readonly start: number;
   readonly end: number;

@@ -1,17 +1,47 @@
-/** Parses JSON without rounding its integers, for NDJSON and for the JSON columns of Parquet. */
+/** Parses JSON without rounding its numbers, for NDJSON and for the JSON columns of Parquet. */
 
-/** `JSON.rawJSON`: returns a value that `JSON.stringify` writes as `text`. */
-export const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+/** `rawJSON` returns a value that `JSON.stringify` writes as `text`, and `isRawJSON` recognizes it. */
+export const { rawJSON, isRawJSON } = JSON as unknown as {
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): value is { readonly rawJSON: string };
+};
 
-/**
- * Like `JSON.parse`, but keeps the digits of integers beyond 2^53, and reads Python's `NaN` and `Infinity`.
- *
- * @param fromDigits Makes the value of such an integer. Default: a `bigint`.
- */
-export function parseJson(text: string, fromDigits: (digits: string) => unknown = BigInt): unknown {
+/** Like `JSON.parse`, but reads integers beyond 2^53 as `bigint`s, and Python's `NaN` and `Infinity`. */
+export function parseJson(text: string): unknown {
+  return parseWith(
+    text,
+    hasLargeNumber,
+    (number, source) => !Number.isSafeInteger(number) && INTEGER.test(source) ? BigInt(source) : number,
+  );
+}
+
+/** Like {@linkcode parseJson}, but each number that may lose digits as a double is a {@linkcode rawJSON}. */
+export function parseExactJson(text: string): unknown {
+  return parseWith(
+    text,
+    () => text.match(LONG_NUMBERS)?.some(mayChange) === true,
+    (number, source) => source.match(LONG_NUMBERS)?.some(mayChange) ? rawJSON(source) : number,
+  );
+}
+
+const INTEGER = /^-?\d+$/;
+/** Numbers with over 15 digits, and those near the limits of a double. All others keep their value. */
+const LONG_NUMBERS = /\d[\d.]{15,}(?:e[+-]?\d+)?|\de[+-]?\d{3}(?!\d{3})/gi;
+
+function mayChange(digits: string): boolean {
+  const number = Number(digits);
+  return number > Number.MAX_SAFE_INTEGER || String(number) !== digits;
+}
+
+/** @param isSuspect Whether `numberOf` is needed, which makes parsing several times slower. */
+function parseWith(
+  text: string,
+  isSuspect: (value: unknown) => boolean,
+  numberOf: (number: number, source: string) => unknown,
+): unknown {
   try {
     const value: unknown = JSON.parse(text);
-    if (!hasLargeNumber(value)) return value;
+    if (!isSuspect(value)) return value;
   } catch (error) {
     const replaced = text.replace(
       /"[^"\\]*(?:\\.[^"\\]*)*"?|\bNaN\b|\bInfinity\b/g,
@@ -23,7 +53,7 @@ export function parseJson(text: string, fromDigits: (digits: string) => unknown 
   return JSON.parse(text, (_name, part: unknown, context?: { source?: string }) => {
     const source = context?.source ?? "";
     if (source === NON_FINITE["NaN"]) return NaN;
-    return !Number.isSafeInteger(part) && /^-?\d+$/.test(source) ? fromDigits(source) : part;
+    return typeof part === "number" ? numberOf(part, source) : part;
   });
 }
 

@@ -1,6 +1,6 @@
 /**
- * The types in the option `columns` of `readParquet` and `writeParquet`. The client checks them, so this
- * module loads no library.
+ * The types in the option `columns` of all readers and writers. CSV has those that are not nested or binary.
+ * The client checks them, so this module loads no library.
  */
 
 import { RECORD, type Validator } from "../../internal/options/validators.ts";
@@ -12,20 +12,10 @@ import type { ColumnValues } from "./format.ts";
  * @internal
  */
 export interface ParquetValues extends ColumnValues {
-  /** An integer of 32 bits. */
-  int32: number;
-  /** A calendar day (DATE), as midnight in UTC. */
-  day: Date;
-  /** A point in time that is stored in microseconds, as nanoseconds since 1970. */
-  "timestamp(us)": bigint;
-  /** A point in time that is stored in nanoseconds, as nanoseconds since 1970. */
-  "timestamp(ns)": bigint;
   /** Binary data. */
   bytes: Uint8Array;
   /** Any value, also `null`. It is read with the file's own type, and written as JSON. */
   json: unknown;
-  /** An exact decimal with a precision and a scale, as text. Numbers and `bigint`s can also be written. */
-  [decimal: `decimal(${number},${number})`]: string;
 }
 
 /**
@@ -66,7 +56,11 @@ export interface Field<T> {
 
 /** A parsed {@linkcode ParquetType}. Only types that are derived from files have maps. */
 export type Declared =
-  & { readonly isNullable: boolean }
+  & {
+    readonly isNullable: boolean;
+    /** Set for a `"number"` that the program has not asked for, which must not round a decimal. */
+    readonly isExact?: boolean;
+  }
   & (
     | { readonly kind: typeof SCALARS[number] }
     | { readonly kind: "decimal"; readonly precision: number; readonly scale: number }
@@ -75,7 +69,7 @@ export type Declared =
     | { readonly kind: "struct"; readonly fields: readonly Field<Declared>[] }
   );
 
-const SCALARS = [
+const TEXT_SCALARS = [
   "string",
   "number",
   "bigint",
@@ -83,21 +77,30 @@ const SCALARS = [
   "date",
   "int32",
   "day",
+  "instant(us)",
+  "instant(ns)",
   "timestamp(us)",
   "timestamp(ns)",
-  "bytes",
-  "json",
+  "time(us)",
+  "time(ns)",
 ] as const;
+const SCALARS = [...TEXT_SCALARS, "bytes", "json"] as const;
 /** The most digits that Arrow's decimals have. */
 const PRECISION_MAX = 76;
 /** Maximum nesting of a type. It also ends the walk of a cycle. */
 const DEPTH_MAX = 32;
 
 const TYPE: Validator = {
-  wanted: `one of ${SCALARS.map((name) => `"${name}"`).join(", ")} or "decimal(precision,scale)", ` +
-    'optionally with "?" or "[]"; or an object of types; or an array of one type',
+  wanted: `${oneOfTypes(SCALARS)} or "[]"; or an object of types; or an array of one type`,
   accepts: (value) => parseParquetType(value) !== undefined,
   texts: SCALARS.flatMap((name) => [name, `${name}?`]),
+};
+
+/** Validator for the type of a column of CSV. */
+export const TEXT_TYPE: Validator = {
+  wanted: oneOfTypes(TEXT_SCALARS),
+  accepts: (value) => [...TEXT_SCALARS, "decimal"].includes(parseParquetType(value)?.kind ?? ""),
+  texts: TEXT_SCALARS.flatMap((name) => [name, `${name}?`]),
 };
 
 /** Validator for {@linkcode ParquetColumns}. */
@@ -112,7 +115,18 @@ export function declaredFields(columns: object): Field<Declared>[] {
   return Object.entries(columns).map(([name, type]) => ({ name, type: parseParquetType(type) as Declared }));
 }
 
-function parseParquetType(type: unknown, depth = 0): Declared | undefined {
+/** Returns the name of a type without its `?`, such as `decimal(9,2)`; for a nested one, its kind. */
+export function declaredName(type: Declared): string {
+  return type.kind === "decimal" ? `decimal(${type.precision},${type.scale})` : type.kind;
+}
+
+function oneOfTypes(names: readonly string[]): string {
+  const quoted = names.map((name) => `"${name}"`);
+  return `one of ${quoted.join(", ")} or "decimal(precision,scale)", optionally with "?"`;
+}
+
+/** Returns `undefined` if `type` is not a {@linkcode ParquetType}. */
+export function parseParquetType(type: unknown, depth = 0): Declared | undefined {
   if (depth > DEPTH_MAX) return undefined;
   if (typeof type === "string") {
     const isNullable = type.endsWith("?");

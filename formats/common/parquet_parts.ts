@@ -9,7 +9,23 @@ import type { Declared, Field } from "./parquet_columns.ts";
 import { quoted } from "./reader.ts";
 
 /** A type that values show. */
-export type Inferred = "string" | "number" | "bigint" | "boolean" | "date" | "bytes" | "json";
+export type Inferred = "string" | "boolean" | "bytes" | "json" | typeof WIDENINGS[number][number];
+
+/** Types that may meet in a column, which then gets the last of them. */
+const WIDENINGS = [
+  ["number", "bigint"],
+  ["date", "instant(us)", "instant(ns)"],
+  ["time(us)", "time(ns)"],
+] as const;
+
+/** Returns the type of a column that has values of both types; `undefined` if there is none. */
+export function widerType(a: Inferred, b: Inferred): Inferred | undefined {
+  if (a === b) return a;
+  const all: readonly (readonly Inferred[])[] = WIDENINGS;
+  return all.find((types) => types.includes(a) && types.includes(b))?.findLast((one) =>
+    one === a || one === b
+  );
+}
 
 /** The columns of a part. One that has only nulls has no type. */
 export type InferredColumns = readonly Field<Inferred | undefined>[];
@@ -24,8 +40,8 @@ export function commonColumns(parts: readonly InferredColumns[]): InferredColumn
   const types = new Map<string, Inferred | undefined>();
   for (const { name, type } of parts.flat()) {
     const known = types.get(name);
-    if (known === undefined || known === "number" && type === "bigint") types.set(name, type);
-    else if (type !== undefined && type !== known && !(known === "bigint" && type === "number")) {
+    const wider = known && type ? widerType(known, type) : known ?? type;
+    if (known !== undefined && wider === undefined) {
       throw wrongArgument(
         `Cannot write Parquet: the column ${
           quoted(name)
@@ -33,6 +49,7 @@ export function commonColumns(parts: readonly InferredColumns[]): InferredColumn
           "in another. Convert its values, or pass columns with the right type.",
       );
     }
+    types.set(name, wider);
   }
   return Array.from(types, ([name, type]) => ({ name, type }));
 }

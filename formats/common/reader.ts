@@ -32,7 +32,7 @@ export type Cut = Pick<Split, "start" | "end" | "detail">;
 /** A column of the rows that a reader gives. */
 export interface FileColumn {
   readonly name: string;
-  /** Its type in CSV, or the kind of its type in Parquet; with `?` if it allows null. */
+  /** The name of its type, or the kind of a nested one; with `?` if it allows null. */
   readonly type: string;
   /** False if only other files or folders have it. */
   readonly isInFile: boolean;

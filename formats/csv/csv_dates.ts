@@ -1,13 +1,17 @@
 /**
- * Reads the dates in CSV fields: in the form that the option `dateFormat` gives, or in any with one reading.
+ * Reads dates and times: in the form that the option `dateFormat` gives, or in any with one reading.
  */
 
 import { BadValue } from "../common/columns.ts";
+import type { Source } from "../common/format.ts";
+import { fromNanos, isTimeOfDay, TIME_STEPS, type TimeKind } from "../common/times.ts";
 
 const MONTHS = "january february march april may june july august september october november december".split(
   " ",
 );
-const TIME = String.raw`(?:(?:T|,? )(?<hour>\d\d?):(?<rest>\d\d(?::\d\d(?:\.\d+)?)?) ?(?<half>[AP]M)? ?` +
+const CLOCK = String.raw`(?<hour>\d\d?):(?<rest>\d\d(?::\d\d(?:\.\d{1,3}(?<fine>\d+)?)?)?) ?(?<half>[AP]M)?`;
+const TIME_OF_DAY = new RegExp(`^${CLOCK}$`, "i");
+const TIME = String.raw`(?:(?:T|,? )${CLOCK} ?` +
   String.raw`(?:Z|UTC|GMT|(?:UTC|GMT)?(?<zone>[+-]\d\d)(?::?(?<minutes>\d\d))?)?)?`;
 const PARTS: Readonly<Record<string, string>> = {
   YYYY: String.raw`(?<year>\d{4})`,
@@ -25,6 +29,8 @@ const PLAIN_FORMS = [
   "MMM DD, YYYY",
 ]
   .map(patternOf);
+const DAY_MS = Number(TIME_STEPS.day / TIME_STEPS.date);
+const TOO_FINE = new BadValue('has digits beyond nanoseconds. Use the type "string".', true);
 const AMBIGUOUS = /^\d\d?([-/])\d\d?\1\d{4}\b/;
 
 function patternOf(form: string): RegExp {
@@ -38,15 +44,30 @@ function patternOf(form: string): RegExp {
   );
 }
 
-/** Returns a function that reads dates. They are in UTC unless they have an offset. */
-export function dateParser(format: string | undefined): (text: string) => Date | BadValue {
-  const patterns = format === undefined ? PLAIN_FORMS : [patternOf(format)];
+/**
+ * Returns a function that reads the values of a type of times, or returns a {@linkcode BadValue}. They are in
+ * UTC unless they have an offset.
+ */
+export function timeParser(
+  kind: TimeKind,
+  { dateFormat: format, isForTable }: Pick<Source["options"], "dateFormat" | "isForTable">,
+): (text: string) => unknown {
+  const isClock = isTimeOfDay(kind);
+  const patterns = isClock ? [TIME_OF_DAY] : format === undefined ? PLAIN_FORMS : [patternOf(format)];
+  const convert = fromNanos(kind === "date" && isForTable ? "instant(us)" : kind);
+  const valueOf = (date: Date, fine = ""): unknown => {
+    if (kind === "date" && Number(fine) === 0) return date;
+    if (kind === "day" && fine === "" && date.getTime() % DAY_MS === 0) return date;
+    if (Number(fine.slice(6)) !== 0) return TOO_FINE;
+    return convert(BigInt(date.getTime()) * 1_000_000n + BigInt(fine.slice(0, 6).padEnd(6, "0")));
+  };
   return (text) => { // hot: per value
     for (const pattern of patterns) {
       const parts = pattern.exec(text)?.groups;
       const date = parts && dateOf(parts);
-      if (date !== undefined) return date;
+      if (date !== undefined) return valueOf(date, parts?.["fine"]);
     }
+    if (isClock) return new BadValue("is not a time of day such as 13:45:00.");
     if (format !== undefined) return new BadValue(`is not a date of the form ${format}.`);
     if (AMBIGUOUS.test(text)) {
       return new BadValue(
@@ -58,8 +79,10 @@ export function dateParser(format: string | undefined): (text: string) => Date |
   };
 }
 
+/** Returns a time without its digits beyond milliseconds. A time of day is one on the first day of 1970. */
 function dateOf(parts: Readonly<Record<string, string | undefined>>): Date | undefined {
-  const { year, month = "", day = "", hour = "0", rest = "00", half, zone, minutes = "00" } = parts;
+  const { year = "1970", month = "1", day = "1", hour = "0", rest = "00", half, zone, minutes = "00" } =
+    parts;
   const number = /^\d/.test(month)
     ? month
     : MONTHS.findIndex((name) => name.startsWith(month.toLowerCase())) + 1;

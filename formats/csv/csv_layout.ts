@@ -5,7 +5,7 @@
 
 import { BadValue, locateColumns, nameSearch, parseType } from "../common/columns.ts";
 import { CsvSyntax, type Dialect } from "./csv_syntax.ts";
-import { converterOf, type NumberForm, numberFormOf } from "./csv_values.ts";
+import { converterOf, hasSeparator, type NumberForm, numberFormOf } from "./csv_values.ts";
 import type { ColumnType } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { BadFileError, type PlanRequest, quoted } from "../common/reader.ts";
@@ -237,7 +237,7 @@ function chooseDelimiter(head: Head, readings: readonly Reading[]): Reading {
   const [only] = readings as [Reading];
   if (delimiter !== undefined) return only;
   // In a single column of numbers, a comma belongs to the number.
-  if (Object.values(columns ?? {}).some((type) => parseType(type).base === "number")) {
+  if (Object.values(columns ?? {}).some(hasSeparator)) {
     return readings.find((reading) => reading.dialect.delimiter === ";") ?? only;
   }
   if (readings.some((reading) => reading.records().filter((r) => r.length > 1).length > fits(reading))) {
@@ -338,7 +338,7 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
   return all.map(([name, type]) => {
     const index = places.get(name) ?? -1;
     const fields = () => records().flatMap((record) => record.length === width ? record[index] ?? [] : []);
-    const isGuessed = parseType(type).base === "number" && options.decimal === undefined;
+    const isGuessed = hasSeparator(type) && options.decimal === undefined;
     const numbers = isGuessed
       ? numberFormOf(fields(), dialect.delimiter === "," || isOwn)
       : { decimal: options.decimal };

@@ -1,8 +1,11 @@
 /** Converts CSV fields to the types of their columns. A field with two readings is never guessed. */
 
 import { BadValue, parseType } from "../common/columns.ts";
-import { dateParser } from "./csv_dates.ts";
-import type { ColumnType, ReadCsvOptions } from "../common/format.ts";
+import { timeParser } from "./csv_dates.ts";
+import type { ColumnType, Source } from "../common/format.ts";
+import { type Declared, declaredName } from "../common/parquet_columns.ts";
+import type { TimeKind } from "../common/times.ts";
+import { fittedDecimal } from "../parquet/parquet_decimals.ts";
 
 /** A decimal separator. */
 export type Decimal = "." | ",";
@@ -29,7 +32,7 @@ export interface NumberForm {
 }
 
 /** How fields are converted. */
-export type FieldOptions = NumberForm & Pick<ReadCsvOptions, "dateFormat" | "nulls">;
+export type FieldOptions = NumberForm & Pick<Source["options"], "dateFormat" | "nulls" | "isForTable">;
 
 /**
  * Returns what the first `fields` of a column show.
@@ -53,25 +56,53 @@ export function numberFormOf(fields: readonly string[], expectsPoints: boolean):
 
 /** Returns the converter of a column. */
 export function converterOf(type: ColumnType, options: FieldOptions): Converter {
-  const { base, isNullable } = parseType(type);
+  const declared = parseType(type);
+  const [base, { isNullable }] = [declaredName(declared), declared];
   const nulls = options.nulls && new Set(["", ...options.nulls]);
   if (base === "string") {
     return isNullable ? (field) => field === "" || nulls?.has(field) ? null : field : (field) => field;
   }
-  const parse = {
-    number: (text: string) => toNumber(text.replace("−", "-").replace(/^\(([\d.,].*)\)$/, "-$1"), options),
-    bigint: toBigint,
-    boolean: toBoolean,
-    date: dateParser(options.dateFormat),
-  }[base];
+  const parse = parserOf(declared, options);
+  const article = base.startsWith("i") ? "an" : "a";
+  const missing = new BadValue(`is not ${article} ${base}. To read it as null, use the type "${base}?".`);
   const convert: Converter = (field) => {
     const text = field.trim();
     if (!(nulls?.has(text) ?? MISSING.test(text))) return parse(text);
-    return isNullable ? null : new BadValue(`is not a ${base}. To read it as null, use the type "${base}?".`);
+    return isNullable ? null : missing;
   };
   if (base !== "number" || nulls !== undefined) return convert; // a number such as -999 may mean null
   const code = options.decimal?.charCodeAt(0) ?? -1;
   return (field) => plainNumber(field, code) ?? convert(field);
+}
+
+/** Whether the values of a type have a decimal separator. */
+export function hasSeparator(type: ColumnType): boolean {
+  return ["number", "decimal"].includes(parseType(type).kind);
+}
+
+function parserOf(type: Declared, options: FieldOptions): Converter {
+  switch (type.kind) {
+    case "number":
+      return (text) => toNumber(signed(text), options);
+    case "decimal":
+      return (text) => {
+        const plain = plainText(signed(text), options);
+        return plain instanceof BadValue ? plain : fittedDecimal(plain, type);
+      };
+    case "bigint":
+      return toBigint;
+    case "int32":
+      return toInt32;
+    case "boolean":
+      return toBoolean;
+    default:
+      return timeParser(type.kind as TimeKind, options);
+  }
+}
+
+/** Replaces a typographic minus, and the parentheses of accounting. */
+function signed(text: string): string {
+  return text.replace("−", "-").replace(/^\(([\d.,].*)\)$/, "-$1");
 }
 
 /**
@@ -91,9 +122,20 @@ function plainNumber(field: string, point: number): number | undefined {
   return (start === 1 ? -digits : digits) / (POWERS_OF_TEN[decimals] as number);
 }
 
-function toNumber(text: string, { decimal, basis }: NumberForm): number | BadValue {
+function toNumber(text: string, form: NumberForm): number | BadValue {
   if (/^nan$/i.test(text)) return NaN;
   if (/^[+-]?inf(inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
+  const plain = plainText(text, form);
+  if (plain instanceof BadValue) return plain;
+  const value = Number(plain);
+  if (!Number.isFinite(value)) return new BadValue("is too large for a number.");
+  const isRounded = !Number.isSafeInteger(value) && /^[+-]?\d+$/.test(plain) && String(value) !== plain &&
+    BigInt(plain) !== BigInt(value);
+  return isRounded ? new BadValue('would be rounded as a number. Use the type "bigint".') : value;
+}
+
+/** Returns a number with a decimal point, and without separators of thousands. */
+function plainText(text: string, { decimal, basis }: NumberForm): string | BadValue {
   const read = (separator: Decimal): string | undefined => {
     const match = NUMBERS[separator].exec(text);
     return match === null ? undefined : (match[2] ? text.replaceAll(match[2], "") : text).replace(",", ".");
@@ -116,17 +158,21 @@ function toNumber(text: string, { decimal, basis }: NumberForm): number | BadVal
   if (!isDecided && second !== undefined && second !== plain) {
     return new BadValue(`could be ${Number(plain)} or ${Number(second)}. ${advice}`, true);
   }
-  const value = Number(plain);
-  if (!Number.isFinite(value)) return new BadValue("is too large for a number.");
-  const isRounded = !Number.isSafeInteger(value) && /^[+-]?\d+$/.test(plain) && String(value) !== plain &&
-    BigInt(plain) !== BigInt(value);
-  return isRounded ? new BadValue('would be rounded as a number. Use the type "bigint".') : value;
+  return plain;
 }
 
 function toBigint(text: string): bigint | BadValue {
   // pandas writes 1.0 for an integer in a column with missing values. Three zeros may be thousands.
   const [, digits] = /^([+-]?\d+)(?:\.00?)?$/.exec(text) ?? [];
   return digits === undefined ? new BadValue("is not an integer.") : BigInt(digits);
+}
+
+function toInt32(text: string): number | BadValue {
+  const integer = toBigint(text);
+  if (integer instanceof BadValue) return integer;
+  return BigInt.asIntN(32, integer) === integer
+    ? Number(integer)
+    : new BadValue("is not an integer of 32 bits.");
 }
 
 function toBoolean(text: string): boolean | BadValue {

@@ -1,7 +1,15 @@
 /** Exact conversions of Parquet's decimals, which are integers that count units of 10^-scale. */
 
+import { BadValue } from "../common/columns.ts";
+
 /** The powers of ten that a double holds exactly. */
 const POWERS_OF_TEN = Array.from({ length: 23 }, (_, exponent) => Number(`1e${exponent}`));
+
+const BIG_POWERS_OF_TEN: bigint[] = [];
+
+function powerOfTen(exponent: number): bigint {
+  return exponent < 100 ? BIG_POWERS_OF_TEN[exponent] ??= 10n ** BigInt(exponent) : 10n ** BigInt(exponent);
+}
 
 /** Returns the integer of a stored decimal. Bytes are big-endian, in two's complement. */
 export function unitsOf(stored: number | bigint | Uint8Array): number | bigint { // hot: per value
@@ -26,10 +34,30 @@ export function nearestNumber(units: number | bigint, scale: number): number | u
   return integer === undefined || integer === BigInt(number) ? number : undefined;
 }
 
+/** Returns the double that has all digits of a decimal when it is printed, or `undefined` if none has. */
+export function exactNumber(units: number | bigint, scale: number): number | undefined { // hot: per value
+  const number = nearestNumber(units, scale);
+  // A double keeps any 15 digits. A decimal with a large scale often has no more than that, and then zeros.
+  const size = Math.abs(Number(units));
+  if (number === undefined || size < 1e15) return number;
+  const integer = BigInt(units);
+  if (integer % powerOfTen(Math.floor(Math.log10(size)) - 14) === 0n) return number;
+  const text = Number.isInteger(number) ? String(BigInt(number)) : String(number);
+  return parseDecimal(text, { precision: Infinity, scale }) === integer ? number : undefined;
+}
+
+/** Returns a number in text as the text of a decimal of this size, or a {@linkcode BadValue}. */
+export function fittedDecimal(text: string, size: { precision: number; scale: number }): string | BadValue {
+  const units = parseDecimal(text, size);
+  return units === undefined
+    ? new BadValue(`does not fit decimal(${size.precision},${size.scale}).`)
+    : decimalText(units, size.scale);
+}
+
 /** Returns the units of the same value at another scale, or `undefined` if that would drop digits. */
 export function rescaled(units: bigint, from: number, to: number): bigint | undefined {
-  if (to >= from) return units * 10n ** BigInt(to - from);
-  const divisor = 10n ** BigInt(from - to);
+  if (to >= from) return units * powerOfTen(to - from);
+  const divisor = powerOfTen(from - to);
   return units % divisor === 0n ? units / divisor : undefined;
 }
 

@@ -8,11 +8,15 @@ import { sum } from "../../internal/sum.ts";
 import { concatenate } from "../../internal/bytes.ts";
 import type { Chunk, Excerpt } from "./parquet_chunk.ts";
 import { compressors } from "./parquet_pages.ts";
-import { textOf } from "./parquet_values.ts";
+import { textOf, variantTime } from "./parquet_values.ts";
 import { offsetIndexOf } from "./thrift.ts";
 
-/** The library's own parser would replace invalid bytes. */
-const parsers = { stringFromBytes: (bytes?: Uint8Array) => bytes && textOf(bytes) };
+/** The library's own parsers would replace invalid bytes, and cut the times in variants to milliseconds. */
+const parsers = {
+  stringFromBytes: (bytes?: Uint8Array) => bytes && textOf(bytes),
+  timestampFromMicroseconds: (micros: bigint) => variantTime(micros * 1000n),
+  timestampFromNanoseconds: variantTime,
+};
 
 /** Returns the values of a top-level column in the rows of a group from `rowStart` up to `rowEnd`. */
 export async function decodeColumn(

@@ -4,9 +4,11 @@
  */
 
 import type { ParquetWriter } from "hyparquet-writer";
+import { isInstant, nanosOfPlainTime } from "../../internal/temporal.ts";
 import { rowTemplate } from "../common/columns.ts";
-import { parseJson, rawJSON } from "../common/json.ts";
-import type { Declared, Field } from "../common/parquet_columns.ts";
+import { parseExactJson } from "../common/json.ts";
+import { type Declared, declaredName, type Field } from "../common/parquet_columns.ts";
+import { epochNanosOf, isDate, TIME_STEPS } from "../common/times.ts";
 import { parseDecimal } from "./parquet_decimals.ts";
 import { quoted } from "../common/reader.ts";
 import { BadRowError, toJson, typeName } from "../common/writer.ts";
@@ -20,6 +22,11 @@ type Annotations = Omit<SchemaElement, "name">;
 type Scalar = Exclude<Declared["kind"], "decimal" | "list" | "map" | "struct">;
 
 const DAY_MS = 86_400_000;
+const MICROS: Annotations = { type: "INT64", converted_type: "TIMESTAMP_MICROS" };
+const NANOS: Annotations = {
+  type: "INT64",
+  logical_type: { type: "TIMESTAMP", isAdjustedToUTC: true, unit: "NANOS" },
+};
 
 const ELEMENTS: Record<Scalar, Annotations> = {
   string: { type: "BYTE_ARRAY", converted_type: "UTF8" },
@@ -29,11 +36,12 @@ const ELEMENTS: Record<Scalar, Annotations> = {
   date: { type: "INT64", converted_type: "TIMESTAMP_MILLIS" },
   int32: { type: "INT32" },
   day: { type: "INT32", converted_type: "DATE" },
-  "timestamp(us)": { type: "INT64", converted_type: "TIMESTAMP_MICROS" },
-  "timestamp(ns)": {
-    type: "INT64",
-    logical_type: { type: "TIMESTAMP", isAdjustedToUTC: true, unit: "NANOS" },
-  },
+  "instant(us)": MICROS,
+  "instant(ns)": NANOS,
+  "timestamp(us)": MICROS,
+  "timestamp(ns)": NANOS,
+  "time(us)": { type: "INT64", logical_type: { type: "TIME", isAdjustedToUTC: false, unit: "MICROS" } },
+  "time(ns)": { type: "INT64", logical_type: { type: "TIME", isAdjustedToUTC: false, unit: "NANOS" } },
   bytes: { type: "BYTE_ARRAY" },
   json: { type: "BYTE_ARRAY", converted_type: "JSON" },
 };
@@ -44,14 +52,21 @@ const SCALARS: Record<Scalar, ValueEncoder> = {
   number: (value) => typeof value === "number" ? value : undefined,
   bigint: (value) => Number.isSafeInteger(value) ? BigInt(value as number) : int64(value),
   boolean: (value) => typeof value === "boolean" ? value : undefined,
-  date: (value) => isDate(value) ? value : undefined,
+  date: dateOf,
   int32: (value) => isNumeric(value) && (Number(value) | 0) === Number(value) ? Number(value) | 0 : undefined,
-  day: (value) => isDate(value) && value.getTime() % DAY_MS === 0 ? value.getTime() / DAY_MS | 0 : undefined,
-  "timestamp(us)": (value) => timestamp(value, 1000n),
-  "timestamp(ns)": (value) => timestamp(value, 1n),
+  day(value) {
+    const millis = dateOf(value)?.getTime() ?? NaN;
+    return millis % DAY_MS === 0 ? millis / DAY_MS | 0 : undefined;
+  },
+  "instant(us)": (value) => inSteps(epochNanosOf(value), 1000n),
+  "instant(ns)": (value) => inSteps(epochNanosOf(value), 1n),
+  "timestamp(us)": (value) => inSteps(epochNanosOf(value) ?? value, 1000n),
+  "timestamp(ns)": (value) => inSteps(epochNanosOf(value) ?? value, 1n),
+  "time(us)": (value) => inSteps(nanosOfDay(value), 1000n),
+  "time(ns)": (value) => inSteps(nanosOfDay(value), 1n),
   bytes: (value) => value instanceof Uint8Array ? value : undefined,
   // The library would round a `bigint`, and ignore `toJSON`.
-  json: (value) => parseJson(toJson(value), rawJSON),
+  json: (value) => parseExactJson(toJson(value)),
 };
 
 /** Returns the schema of a file. */
@@ -131,22 +146,45 @@ function structEncoder(path: string, fields: readonly Field<Declared>[]): ValueE
 
 function refusal(path: string, type: Declared, value: unknown): BadRowError {
   const kind = value instanceof Date ? "date" : typeof value;
-  const text = isDate(value) ? value.toISOString() : kind === "object" ? "" : String(value);
+  const isTemporal = isInstant(value) || nanosOfPlainTime(value) !== undefined;
+  const text = isDate(value) ? value.toISOString() : kind === "object" && !isTemporal ? "" : String(value);
   if (kind === type.kind) {
     return new BadRowError(`Parquet can't hold the ${kind} ${quoted(text)} in the column ${quoted(path)}.`);
   }
-  const name = type.kind === "decimal" ? `decimal(${type.precision},${type.scale})` : type.kind;
-  const shown = isNumeric(value) || isDate(value) || type.kind === "decimal" && kind === "string";
+  const shown = isNumeric(value) || isDate(value) || isTemporal ||
+    type.kind === "decimal" && kind === "string";
+  const exact = temporalType(value);
+  const advice = exact === undefined || exact === type.kind ? "the right type" : `the type "${exact}"`;
   return new BadRowError(
-    `the column ${quoted(path)} has the type ${name}, but a row has ${typeName(value)}` +
-      `${shown ? `, ${quoted(text)}` : ""}. Convert it, or pass columns with the right type.`,
+    `the column ${quoted(path)} has the type ${declaredName(type)}, but a row has ${typeName(value)}` +
+      `${shown ? `, ${quoted(text)}` : ""}. Convert it, or pass columns with ${advice}.`,
   );
 }
 
-/** Returns a `Date`, or nanoseconds since 1970, in units of `unit` nanoseconds. */
-function timestamp(value: unknown, unit: bigint): bigint | undefined {
-  const nanos = isDate(value) ? BigInt(value.getTime()) * 1_000_000n : value;
-  return typeof nanos === "bigint" && nanos % unit === 0n ? int64(nanos / unit) : undefined;
+/** Returns the type that holds a `Temporal.Instant` or `Temporal.PlainTime`; `undefined` for other values. */
+export function temporalType(value: unknown): `${"instant" | "time"}(${"us" | "ns"})` | undefined {
+  if (isInstant(value)) return value.epochNanoseconds % 1000n === 0n ? "instant(us)" : "instant(ns)";
+  const nanos = nanosOfPlainTime(value);
+  return nanos === undefined ? undefined : nanos % 1000 === 0 ? "time(us)" : "time(ns)";
+}
+
+/** Returns a valid `Date` as it is, and a `Temporal.Instant` of whole milliseconds as one. */
+function dateOf(value: unknown): Date | undefined {
+  if (isDate(value)) return value;
+  const millis = inSteps(epochNanosOf(value), TIME_STEPS.date);
+  return millis === undefined ? undefined : new Date(Number(millis));
+}
+
+/** Takes a `Temporal.PlainTime`, or the `bigint` that readers give for a time of day by default. */
+function nanosOfDay(value: unknown): bigint | undefined {
+  if (typeof value === "bigint") return value >= 0n && value <= TIME_STEPS.day ? value : undefined;
+  const nanos = nanosOfPlainTime(value);
+  return nanos === undefined ? undefined : BigInt(nanos);
+}
+
+/** Returns a `bigint` of nanoseconds as a count of steps, unless that would drop digits or overflow. */
+function inSteps(nanos: unknown, step: bigint): bigint | undefined {
+  return typeof nanos === "bigint" && nanos % step === 0n ? int64(nanos / step) : undefined;
 }
 
 function int64(value: unknown): bigint | undefined {
@@ -155,10 +193,6 @@ function int64(value: unknown): bigint | undefined {
 
 function isNumeric(value: unknown): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
-}
-
-function isDate(value: unknown): value is Date {
-  return value instanceof Date && !Number.isNaN(value.getTime());
 }
 
 function isList(value: unknown): value is ArrayLike<unknown> {

@@ -6,7 +6,7 @@
 import { displayUrl, type FileInfo } from "../../storage/storage.ts";
 import { BadValue, locateColumns, nameSearch, placesIn, rowTemplate } from "../common/columns.ts";
 import type { Split } from "../common/format.ts";
-import { type Declared, declaredFields, type Field } from "../common/parquet_columns.ts";
+import { type Declared, declaredFields, declaredName, type Field } from "../common/parquet_columns.ts";
 import { located, type Origin } from "../common/row_places.ts";
 import { decodedSize, type GroupRun, ParquetFile, type RowRange } from "./parquet_file.ts";
 import { commonType, defaultType, type Stored, storedName } from "./parquet_schema.ts";
@@ -87,7 +87,7 @@ export const parquetReader: Reader = {
 
   columnsOf: ({ layout }) =>
     (layout as ParquetLayout).map(({ name, type, column }) => (
-      { name, type: type.kind + (type.isNullable ? "?" : ""), isInFile: column !== undefined }
+      { name, type: declaredName(type) + (type.isNullable ? "?" : ""), isInFile: column !== undefined }
     )),
 
   async *cut(storage, { file, start, end, layout, detail }, size) {

@@ -14,7 +14,7 @@ export type Stored =
   | { readonly kind: "null" | "boolean" | "int32" | "int64" | "float" | "string" | "bytes" | "interval" }
   /** JSON text, and values that hyparquet decodes: variants and geometries. */
   | { readonly kind: "json" | "any" }
-  | { readonly kind: "decimal"; readonly scale: number }
+  | { readonly kind: "decimal"; readonly precision: number; readonly scale: number }
   /** `unit` is in nanoseconds. */
   | { readonly kind: "timestamp" | "time"; readonly unit: number | "int96" }
   /** With `under`, hyparquet returns an object that has the items in that property. */
@@ -83,7 +83,7 @@ export function defaultType(type: Stored): Declared {
     case "int32":
     case "float":
     case "decimal":
-      return { kind: "number", isNullable };
+      return { kind: "number", isNullable, isExact: true };
     case "int64":
     case "time":
       return { kind: "bigint", isNullable };
@@ -156,13 +156,15 @@ function leafOf(element: SchemaElement): Stored {
   if (logical?.type === "NULL") return { kind: "null" };
   if (logical?.type === "TIMESTAMP") return plain({ kind: "timestamp", unit: UNITS[logical.unit] });
   if (logical?.type === "TIME") return plain({ kind: "time", unit: UNITS[logical.unit] });
-  if (logical?.type === "DECIMAL") return plain({ kind: "decimal", scale: logical.scale });
+  if (logical?.type === "DECIMAL") {
+    return plain({ kind: "decimal", precision: logical.precision, scale: logical.scale });
+  }
   if (logical?.type === "GEOMETRY" || logical?.type === "GEOGRAPHY") return { kind: "any" };
   if (logical?.type === "FLOAT16") return { kind: "float" };
   if (logical?.type === "UUID") return { kind: "string" };
   switch (converted ?? logical?.type) {
     case "DECIMAL":
-      return plain({ kind: "decimal", scale: element.scale ?? 0 });
+      return plain({ kind: "decimal", precision: element.precision ?? 38, scale: element.scale ?? 0 });
     case "DATE":
       return plain({ kind: "timestamp", unit: DAY });
     case "TIMESTAMP_MILLIS":

@@ -2,8 +2,24 @@
 
 import { BadValue, placesIn, rowTemplate } from "../common/columns.ts";
 import { parseJson } from "../common/json.ts";
-import type { Declared, Field } from "../common/parquet_columns.ts";
-import { decimalText, nearestNumber, parseDecimal, rescaled, unitsOf } from "./parquet_decimals.ts";
+import { type Declared, declaredName, type Field } from "../common/parquet_columns.ts";
+import {
+  epochNanosOf,
+  fromNanos,
+  isTimeKind,
+  isTimeOfDay,
+  MILLIS_MAX,
+  OUTSIDE_RANGE,
+  timestampText,
+} from "../common/times.ts";
+import {
+  decimalText,
+  exactNumber,
+  fittedDecimal,
+  nearestNumber,
+  rescaled,
+  unitsOf,
+} from "./parquet_decimals.ts";
 import { DAY, defaultType, type Stored, storedName } from "./parquet_schema.ts";
 import { quoted } from "../common/reader.ts";
 
@@ -19,6 +35,23 @@ const ROUNDED = new BadValue('would be rounded as a number. Use the type "bigint
 const NOT_TEXT = new BadValue('is not UTF-8 text. Use the type "bytes".');
 /** The Julian day of 1970-01-01. */
 const EPOCH_DAY = 2_440_588n;
+
+const FINE_IN_VARIANT = new BadValue(
+  'has a time with digits that a Date would drop. In the option columns, give it the type "instant(ns)".',
+  true,
+);
+
+/** A time in a variant that has digits beyond milliseconds. hyparquet passes on only a `Date` unchanged. */
+class FineDate extends Date {
+  constructor(readonly nanos: bigint) {
+    super(NaN);
+  }
+}
+
+/** Returns the value of a timestamp in a variant, which {@linkcode converterOf} then converts. */
+export function variantTime(nanos: bigint): Date {
+  return nanos % 1_000_000n === 0n ? new Date(Number(nanos / 1_000_000n)) : new FineDate(nanos);
+}
 
 /** Decodes UTF-8, or returns a {@linkcode BadValue}. */
 export function textOf(bytes: Uint8Array): string | BadValue {
@@ -72,7 +105,7 @@ function typedConverter(stored: Stored, wanted: Declared): Converter | undefined
     case "float":
       return numberConverter(stored.kind === "int64", wanted);
     case "decimal":
-      return fromDecimal(stored.scale, wanted);
+      return fromDecimal(stored, wanted);
     case "timestamp":
     case "time":
       return timeConverter(stored, wanted);
@@ -93,14 +126,17 @@ function typedConverter(stored: Stored, wanted: Declared): Converter | undefined
 function dynamicConverter(wanted: Declared): Converter {
   const fields = wanted.kind === "struct" ? wanted.fields.map(({ name }) => ({ name, type: ANY })) : [];
   const to = (stored: Stored) => typedConverter(stored, wanted);
-  const fromMillis = to({ kind: "timestamp", unit: 1e6 });
+  const fromTime = to({ kind: "timestamp", unit: 1 });
   const converters: Record<string, Converter | undefined> = {
     string: to({ kind: "string" }),
     boolean: to({ kind: "boolean" }),
     number: to({ kind: "float" }),
     bigint: to({ kind: "int64" }),
     bytes: to({ kind: "bytes" }),
-    date: fromMillis && ((date) => fromMillis((date as Date).getTime())),
+    date: fromTime && ((date) => {
+      const nanos = date instanceof FineDate ? date.nanos : epochNanosOf(date);
+      return nanos === undefined ? OUTSIDE_RANGE : fromTime(nanos);
+    }),
     list: to({ kind: "list", item: ANY }),
     object: to({ kind: "struct", fields }),
   };
@@ -137,23 +173,22 @@ function numberConverter(isBigint: boolean, wanted: Declared): Converter | undef
 }
 
 function decimalConverter(size: Of<Declared, "decimal">): Converter {
-  const fault = new BadValue(`does not fit decimal(${size.precision},${size.scale}).`);
-  return (value) => {
-    if (value instanceof BadValue) return value;
-    const units = parseDecimal(String(value), size);
-    return units === undefined ? fault : decimalText(units, size.scale);
-  };
+  return (value) => value instanceof BadValue ? value : fittedDecimal(String(value), size);
 }
 
-function fromDecimal(scale: number, wanted: Declared): Converter | undefined {
+function fromDecimal(stored: Of<Stored, "decimal">, wanted: Declared): Converter | undefined {
+  const { scale } = stored;
   const toText: Converter = (value) => decimalText(unitsOf(value as bigint), scale);
   if (wanted.kind === "string") return toText;
   if (wanted.kind === "decimal") return chained(toText, decimalConverter(wanted));
   if (wanted.kind === "number") {
-    const fault = scale === 0
-      ? ROUNDED
-      : new BadValue('would be rounded as a number. Use the type "string".');
-    return (value) => nearestNumber(unitsOf(value as bigint), scale) ?? fault;
+    const exact = scale === 0 ? "bigint" : declaredName({ ...stored, isNullable: false });
+    const advice = `would be rounded as a number. In the option columns, use the type "${exact}"`;
+    const toNumber = wanted.isExact ? exactNumber : nearestNumber;
+    const fault = wanted.isExact && scale > 0
+      ? new BadValue(`${advice}, or "number" to round fractions.`, true)
+      : new BadValue(`${advice}.`);
+    return (value) => toNumber(unitsOf(value as bigint), scale) ?? fault;
   }
   const fraction = new BadValue('is not an integer. Use the type "string" or "number".');
   const fromInteger = numberConverter(true, wanted);
@@ -171,6 +206,18 @@ function timeConverter(
       ? ((value as bigint >> 64n) - EPOCH_DAY) * factor + BigInt.asIntN(64, value as bigint)
       : BigInt(value as bigint) * factor;
   if (wanted.kind === "bigint") return nanosOf;
+  if (isTimeKind(wanted.kind)) {
+    if (isTimeOfDay(wanted.kind) !== (kind === "time")) return undefined;
+    const convert = fromNanos(wanted.kind, unit === 1 || unit === "int96");
+    if (wanted.kind !== "date" || unit === "int96") return (value) => convert(nanosOf(value));
+    const [times, per] = unit >= 1e6 ? [unit / 1e6, 1] : [1, 1e6 / unit];
+    return (value) => { // hot: per value
+      const count = Number(value);
+      const millis = count * times / per;
+      const isPlain = Number.isSafeInteger(count) && count % per === 0 && Math.abs(millis) <= MILLIS_MAX;
+      return isPlain ? new Date(millis) : convert(nanosOf(value));
+    };
+  }
   if (kind === "time") {
     if (wanted.kind === "number") return (value) => Number(nanosOf(value));
     if (wanted.kind !== "string") return undefined;
@@ -180,38 +227,11 @@ function timeConverter(
       return `${parts.join(":")}.${padded(nanos % 1e9, 9)}`;
     };
   }
-  const outside = new BadValue('is outside the range of a Date. Use the type "bigint".');
-  const toDate = (value: unknown): Date | BadValue => { // hot: per value
-    const count = unit === "int96" ? NaN : Number(value);
-    const millis = !Number.isSafeInteger(count)
-      ? Number(floorDivide(nanosOf(value), 1_000_000n))
-      : Math.floor(unit as number >= 1e6 ? count * (unit as number / 1e6) : count / (1e6 / (unit as number)));
-    return Math.abs(millis) <= 8.64e15 ? new Date(millis) : outside;
+  if (wanted.kind !== "string") return undefined;
+  return (value) => {
+    const text = timestampText(nanosOf(value));
+    return unit === DAY && typeof text === "string" ? text.split("T")[0] : text;
   };
-  const multipleOf = (step: number, what: string, convert: Converter): Converter => {
-    const [divisor, fault] = [BigInt(step), new BadValue(`is not ${what}.`)];
-    return (value) => nanosOf(value) % divisor === 0n ? convert(value) : fault;
-  };
-  switch (wanted.kind) {
-    case "date":
-      return toDate;
-    case "day":
-      return multipleOf(DAY, "midnight in UTC", toDate);
-    case "timestamp(us)":
-      return multipleOf(1e3, "in whole microseconds", nanosOf);
-    case "timestamp(ns)":
-      return nanosOf;
-    case "string":
-      return (value) => {
-        const date = toDate(value);
-        if (date instanceof BadValue) return date;
-        if (unit === DAY) return date.toISOString().split("T")[0];
-        const rest = nanosOf(value) - BigInt(date.getTime()) * 1_000_000n;
-        return `${date.toISOString().slice(0, -1)}${padded(Number(rest), 6)}Z`;
-      };
-    default:
-      return undefined;
-  }
 }
 
 function listConverter({ item, under }: Of<Stored, "list">, wanted: Declared): Converter {
@@ -278,9 +298,10 @@ function intervalOf({ buffer, byteOffset, byteLength }: Uint8Array): Struct {
   return { months, days, milliseconds };
 }
 
-/** Finds the result of {@linkcode textOf} for invalid text in a value that hyparquet has assembled. */
+/** Finds invalid text, or a time that no `Date` holds, in a value that hyparquet has assembled. */
 function faultIn(value: unknown): BadValue | undefined {
   if (value instanceof BadValue) return value;
+  if (value instanceof FineDate) return FINE_IN_VARIANT;
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return undefined;
   for (const part of Object.values(value)) {
     const fault = faultIn(part);
@@ -302,10 +323,6 @@ function chained(first: Converter, second: Converter): Converter {
 
 function within(part: string, { message, isAmbiguous }: BadValue): BadValue {
   return new BadValue(`has ${part} that ${message}`, isAmbiguous);
-}
-
-function floorDivide(value: bigint, divisor: bigint): bigint {
-  return value / divisor - (value % divisor < 0n ? 1n : 0n);
 }
 
 function padded(value: number, digits: number): string {

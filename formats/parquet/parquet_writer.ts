@@ -2,8 +2,8 @@
 
 import { ByteWriter, ParquetWriter } from "hyparquet-writer";
 import { type Declared, declaredFields, type Field } from "../common/parquet_columns.ts";
-import { encoderOf, schemaOf } from "./parquet_encoders.ts";
-import { type Inferred, writtenFields } from "../common/parquet_parts.ts";
+import { encoderOf, schemaOf, temporalType } from "./parquet_encoders.ts";
+import { type Inferred, widerType, writtenFields } from "../common/parquet_parts.ts";
 import { type Batches, type Encoding, sizeOf, Table } from "../common/writer.ts";
 
 /** A row group ends at this many rows, or at about this many bytes. */
@@ -98,7 +98,13 @@ function inferredType(rows: readonly Row[], index: number): Inferred | undefined
   if (type === "undefined") return undefined;
   if (type === "number") return rows.some((row) => typeof row[index] === "bigint") ? "bigint" : type;
   if (type === "string" || type === "bigint" || type === "boolean") return type;
-  return value instanceof Date ? "date" : value instanceof Uint8Array ? "bytes" : "json";
+  let widest: Inferred | undefined = value instanceof Date ? "date" : temporalType(value);
+  if (widest === undefined) return value instanceof Uint8Array ? "bytes" : "json";
+  for (const row of rows) {
+    const own = row[index] instanceof Date ? undefined : temporalType(row[index]);
+    if (own !== undefined) widest = widerType(widest, own) ?? widest;
+  }
+  return widest;
 }
 
 function hasNegativeZero(value: unknown): boolean {

@@ -75,8 +75,9 @@ PARQUET_ONLY = {
     "uint64": (pa.uint64(), lambda r: r.randrange(2**64)),
     "float": (pa.float32(), lambda r: r.choice([r.random(), math.inf, math.nan])),
     "wide": (pa.decimal128(38, 18), lambda r: Decimal(r.randrange(10**7)) / 100),
-    "micros": (pa.timestamp("us", "UTC"), lambda r: moment(r, 1)),
-    "nanos": (pa.timestamp("ns"), lambda r: moment(r, 1)),
+    # A Date holds whole milliseconds. digits.ts has finer times.
+    "micros": (pa.timestamp("us", "UTC"), lambda r: moment(r, 1000)),
+    "nanos": (pa.timestamp("ns"), lambda r: moment(r, 1000)),
     "time": (pa.time32("ms"), lambda r: moment(r, 1000).time()),
     "fine_time": (pa.time64("us"), lambda r: moment(r, 1).time()),
     "bytes": (pa.binary(), lambda r: r.randbytes(r.randrange(5))),

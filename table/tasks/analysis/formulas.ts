@@ -3,7 +3,7 @@
  * worker or the time at which a task runs.
  */
 
-import { parseJson, rawJSON } from "../../../formats/common/json.ts";
+import { parseExactJson } from "../../../formats/common/json.ts";
 import type { Formula, Schema } from "../common/contract.ts";
 import { columnOf, folded, literal, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
@@ -150,7 +150,7 @@ export function* nodesOf(part: unknown): Generator<Tree> {
  */
 export function rewritten(tree: Tree, replace: (node: Tree) => Tree): Tree {
   const text = JSON.stringify(tree, (_, part) => part?.class === undefined ? part : replace(part));
-  return parseJson(text, rawJSON) as Tree;
+  return parseExactJson(text) as Tree;
 }
 
 /** Returns the number of arguments of a call. In `a.f(b)`, the column `a` is the first. */
@@ -162,7 +162,7 @@ function argumentCount({ arguments: given = [], qualified_name }: Tree, schema: 
 
 async function serialized(session: Session, query: string): Promise<Statements> {
   const [[json] = []] = await session.rows(`select json_serialize_sql(${literal(query)})`);
-  return parseJson(String(json), rawJSON) as Statements;
+  return parseExactJson(String(json)) as Statements;
 }
 
 let plainSelect: Statements | undefined;

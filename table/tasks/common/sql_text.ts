@@ -20,8 +20,12 @@ const TYPES = {
   date: "TIMESTAMP",
   int32: "INTEGER",
   day: "DATE",
+  "instant(us)": "TIMESTAMP",
+  "instant(ns)": "TIMESTAMP_NS",
   "timestamp(us)": "TIMESTAMP",
   "timestamp(ns)": "TIMESTAMP_NS",
+  "time(us)": "TIME",
+  "time(ns)": "TIME_NS",
   bytes: "BLOB",
   json: "JSON",
 };

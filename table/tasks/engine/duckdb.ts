@@ -26,6 +26,7 @@ export interface DuckDb {
   readonly INTEGER: Type;
   readonly SQLNULL: Type;
   readonly TIMESTAMP: Type;
+  readonly TIMESTAMP_NS: Type;
   readonly VARCHAR: Type;
   LIST(item: Type): Type;
   blobValue(bytes: Uint8Array): unknown;
@@ -33,6 +34,8 @@ export interface DuckDb {
   decimalValue(units: bigint, width: number, scale: number): unknown;
   listValue(items: readonly unknown[]): unknown;
   structValue(entries: Readonly<Record<string, unknown>>): unknown;
+  timeValue(micros: bigint): unknown;
+  timeNSValue(nanos: bigint): unknown;
   timestampValue(micros: bigint): unknown;
   timestampNanosValue(nanos: bigint): unknown;
 }

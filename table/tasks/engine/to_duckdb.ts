@@ -3,7 +3,8 @@
  */
 
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
-import { encoderOf } from "../../../formats/parquet/parquet_encoders.ts";
+import { epochNanosOf } from "../../../formats/common/times.ts";
+import { encoderOf, temporalType } from "../../../formats/parquet/parquet_encoders.ts";
 import type { DuckDb, Type } from "./duckdb.ts";
 
 type Convert = (value: unknown) => unknown;
@@ -28,13 +29,19 @@ function presentWrapper(duckdb: DuckDb, type: Declared): (encoded: never) => unk
     case "int32":
       return (value) => value;
     case "date":
-      return (date: Date) => timestampOf(duckdb, date);
+      return (date: Date) => duckdb.timestampValue(BigInt(date.getTime()) * 1000n);
     case "day":
       return duckdb.dateValue;
+    case "instant(us)":
     case "timestamp(us)":
       return duckdb.timestampValue;
+    case "instant(ns)":
     case "timestamp(ns)":
       return duckdb.timestampNanosValue;
+    case "time(us)":
+      return duckdb.timeValue;
+    case "time(ns)":
+      return duckdb.timeNSValue;
     case "bytes":
       return duckdb.blobValue;
     case "json":
@@ -62,7 +69,12 @@ export function parameterOf(duckdb: DuckDb, value: unknown): { value: unknown; t
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   const type = typeOfItems(duckdb, items.filter((item) => item !== null));
   const converted = items.map((item) => {
-    if (item instanceof Date) return timestampOf(duckdb, item);
+    const nanos = epochNanosOf(item);
+    if (nanos !== undefined) {
+      return type === duckdb.TIMESTAMP
+        ? duckdb.timestampValue(nanos / 1000n)
+        : duckdb.timestampNanosValue(nanos);
+    }
     if (item instanceof Uint8Array) return duckdb.blobValue(item);
     if (typeof item !== "number" && typeof item !== "bigint") return item;
     return type === duckdb.INTEGER || type === duckdb.DOUBLE ? Number(item) : BigInt(item);
@@ -75,7 +87,11 @@ export function parameterOf(duckdb: DuckDb, value: unknown): { value: unknown; t
 function typeOfItems(duckdb: DuckDb, items: readonly unknown[]): Type {
   const [first] = items;
   if (first === undefined) return duckdb.SQLNULL;
-  if (first instanceof Date) return duckdb.TIMESTAMP;
+  if (epochNanosOf(first) !== undefined) {
+    return items.some((item) => temporalType(item) === "instant(ns)")
+      ? duckdb.TIMESTAMP_NS
+      : duckdb.TIMESTAMP;
+  }
   if (first instanceof Uint8Array) return duckdb.BLOB;
   if (typeof first === "string") return duckdb.VARCHAR;
   if (typeof first === "boolean") return duckdb.BOOLEAN;
@@ -83,8 +99,4 @@ function typeOfItems(duckdb: DuckDb, items: readonly unknown[]): Type {
   const integers = items.map((item) => BigInt(item as number));
   const fit = (bits: number) => integers.every((integer) => BigInt.asIntN(bits, integer) === integer);
   return fit(32) ? duckdb.INTEGER : fit(64) ? duckdb.BIGINT : duckdb.HUGEINT;
-}
-
-function timestampOf(duckdb: DuckDb, date: Date): unknown {
-  return duckdb.timestampValue(BigInt(date.getTime()) * 1000n);
 }

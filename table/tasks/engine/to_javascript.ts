@@ -1,10 +1,10 @@
 /** Converts the values of DuckDB's binding to those that a Bag reads from a Parquet column of their type. */
 
 import { BadValue } from "../../../formats/common/columns.ts";
-import { parseJson, rawJSON } from "../../../formats/common/json.ts";
+import { parseExactJson, parseJson, rawJSON } from "../../../formats/common/json.ts";
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { quoted } from "../../../formats/common/reader.ts";
-import { decimalText, nearestNumber } from "../../../formats/parquet/parquet_decimals.ts";
+import { decimalText, exactNumber } from "../../../formats/parquet/parquet_decimals.ts";
 import { DAY } from "../../../formats/parquet/parquet_schema.ts";
 import { converterOf } from "../../../formats/parquet/parquet_values.ts";
 import { wrongArgument } from "../../../internal/errors.ts";
@@ -13,7 +13,10 @@ import type { DuckDb, Type } from "./duckdb.ts";
 /** Converts a value of one column. */
 export type Convert = (value: unknown) => unknown;
 
-/** What values are for. In `"text"`, decimals and times keep all their digits, for CSV and JSON. */
+/**
+ * What values are for. As `"values"`, a time or decimal is refused if a `Date` or `number` would drop digits.
+ * As `"text"`, for CSV and JSON, it keeps them all.
+ */
 export type Form = "values" | "text";
 
 /** The types whose values are the same in the binding. */
@@ -51,11 +54,11 @@ function presentConverter(
   form: Form,
 ): ((value: never) => unknown) | undefined {
   const part = (type: Type, partForm = form) => toJavaScript(duckdb, column, type, partForm);
-  const refuse = (what: string): never => {
-    throw wrongArgument(`The column ${quoted(column)} has ${what}. Cast it, for example to VARCHAR`);
+  const refuse = (what: string, advice = "Cast it, for example to VARCHAR"): never => {
+    throw wrongArgument(`The column ${quoted(column)} has ${what}. ${advice}`);
   };
   const id = duckdb.DuckDBTypeId[type.typeId] ?? "";
-  if (type.alias === "JSON") return (text: string) => parseJson(text);
+  if (type.alias === "JSON") return form === "text" ? parseExactJson : parseJson;
   if (PLAIN.test(id)) return undefined;
   if (TIMES[id] !== undefined) {
     const [kind, count, unit] = TIMES[id];
@@ -63,6 +66,12 @@ function presentConverter(
     const convert = converterOf({ kind, unit }, { kind: wanted, isNullable: false } satisfies Declared);
     return (time: Record<string, unknown>) => {
       const value = time["isFinite"] === false ? undefined : convert(time[count]);
+      if (value instanceof BadValue && value.isAmbiguous) {
+        refuse(
+          `the value ${time}, but a Date holds only milliseconds`,
+          "For all digits, cast it to VARCHAR, or use epoch_ns(). To round it, cast it to TIMESTAMP_MS",
+        );
+      }
       if (value === undefined || value instanceof BadValue) {
         refuse(`the value ${time}, which no Date can hold`);
       }
@@ -72,8 +81,10 @@ function presentConverter(
   switch (id) {
     case "DECIMAL":
       return ({ value, scale }: { value: bigint; scale: number }) =>
-        form === "text" ? rawJSON(decimalText(value, scale)) : nearestNumber(value, scale) ??
-          refuse(`the value ${decimalText(value, scale)}, which would be rounded as a number`);
+        form === "text" ? rawJSON(decimalText(value, scale)) : exactNumber(value, scale) ?? refuse(
+          `the value ${decimalText(value, scale)}, which would be rounded as a number`,
+          "For all digits, cast it to VARCHAR. To round it, cast it to DOUBLE",
+        );
     case "UUID":
       return String;
     case "BLOB":
@@ -81,7 +92,11 @@ function presentConverter(
       return ({ bytes }: { bytes: Uint8Array }) => new Uint8Array(bytes);
     case "INTERVAL":
       return ({ months, days, micros }: { months: number; days: number; micros: bigint }) => (
-        { months, days, milliseconds: Number(micros) / 1000 }
+        {
+          months,
+          days,
+          milliseconds: exactNumber(micros, 3) ?? refuse("an interval that would be rounded as a number"),
+        }
       );
     case "LIST":
     case "ARRAY": {

@@ -35,22 +35,31 @@ export async function widenedFor(
   return changed.length === 0 ? type : await commonType(session, [type, own]);
 }
 
-/** Returns the SQL for a stored column in the type of all files. Like a Bag, it rounds no integer. */
+/** Returns the SQL for a stored column in the type of all files. Like a Bag, it drops no digit. */
 export function castOf({ url }: FileInfo, column: string, type: string): string {
   const value = `file.${identifier(column)}`;
   const integers = replaceInType(type, /\bDOUBLE\b/g, "HUGEINT");
   if (integers === type) return cast(value, type);
-  const message = `${displayUrl(url)}: an integer in the column ${identifier(column)} would be rounded, ` +
-    "because other files have doubles there. Read them apart, cast the column, and use concat";
-  // DuckDB evaluates `typeof` when it plans, so other columns do not pay for the test.
-  const mayRound = `regexp_matches(typeof(${value}), 'BIGINT|DECIMAL') and typeof(${value}) <> ${
-    literal(type)
-  }`;
-  // Only whole parts must survive, because a fraction becomes the nearest double, as in a Bag.
+  const failure = (what: string) =>
+    `error(${
+      literal(
+        `${displayUrl(url)}: ${what} in the column ${identifier(column)} would be rounded, ` +
+          "because other files have doubles there. Read them apart, cast the column, and use concat",
+      )
+    })`;
+  // DuckDB evaluates `typeof` when it plans, so other columns do not pay for the tests.
+  const has = (types: string) =>
+    `regexp_matches(typeof(${value}), '${types}') and typeof(${value}) <> ${literal(type)}`;
   const whole = `try_cast(${value} as ${integers})`;
-  const differs = `try_cast(${whole}::${type} as ${integers}) is distinct from ${whole}`;
-  const failure = `error(${literal(message)})`;
-  return cast(`case when ${mayRound} and ${differs} then ${failure} else ${value}::${type} end`, type);
+  const losesInteger = `try_cast(${whole}::${type} as ${integers}) is distinct from ${whole}`;
+  // As in a Bag, a decimal is kept if its double is printed with the same digits.
+  const printed = `${value}::${type}::${replaceInType(type, /\bDOUBLE\b/g, "VARCHAR")}`;
+  const losesFraction = `try(cast_to_type(${printed}, ${value})) is distinct from ${value}`;
+  return cast(
+    `case when ${has("BIGINT|DECIMAL")} and ${losesInteger} then ${failure("an integer")}
+      when ${has("DECIMAL")} and ${losesFraction} then ${failure("a decimal")} else ${value}::${type} end`,
+    type,
+  );
 }
 
 /**

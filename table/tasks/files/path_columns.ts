@@ -1,11 +1,12 @@
 /** The columns that a file's path gives to all its rows: folders such as `year=2024/`, and `includePath`. */
 
 import type { Source, Split } from "../../../formats/common/format.ts";
+import { epochNanosOf, TIME_STEPS, timestampText } from "../../../formats/common/times.ts";
+import { temporalType } from "../../../formats/parquet/parquet_encoders.ts";
 import { displayUrl } from "../../../storage/storage.ts";
 import type { Column, Schema } from "../common/contract.ts";
-import { literal } from "../common/sql_text.ts";
+import { literal, sqlTypeOf } from "../common/sql_text.ts";
 
-const DAY_MS = 86_400_000;
 const TYPES: Readonly<Record<string, string>> = { number: "DOUBLE", bigint: "BIGINT", boolean: "BOOLEAN" };
 
 /** Returns the values of these columns for a split, by name. */
@@ -33,7 +34,9 @@ export function withPathColumns(own: Schema, { options }: Source, splits: readon
 export function constantOf(value: unknown, type: string): string {
   if (value === null || value === undefined) return `null::${type}`;
   if (type === "JSON") return `(${literal(JSON.stringify(value))})::JSON`;
-  return `(${literal(value instanceof Date ? value.toISOString().slice(0, -1) : String(value))})::${type}`;
+  const nanos = typeof value === "bigint" && type.startsWith("TIMESTAMP") ? value : epochNanosOf(value);
+  const text = nanos === undefined ? String(value) : String(timestampText(nanos)).slice(0, -1);
+  return `(${literal(text)})::${type}`;
 }
 
 function pathName({ includePath = false }: Source["options"]): string | undefined {
@@ -43,6 +46,9 @@ function pathName({ includePath = false }: Source["options"]): string | undefine
 /** Returns the type of a column that has these values of folders. */
 export function pathTypeOf(values: readonly unknown[]): string {
   const present = values.filter((value) => value !== null);
+  const kinds = present.flatMap((value) => temporalType(value) ?? []);
+  const kind = kinds.find((one) => one.endsWith("(ns)")) ?? kinds[0];
+  if (kind !== undefined) return sqlTypeOf({ kind, isNullable: true });
   if (!(present[0] instanceof Date)) return TYPES[typeof present[0]] ?? "VARCHAR";
-  return present.every((date) => Number(date) % DAY_MS === 0) ? "DATE" : "TIMESTAMP";
+  return present.every((date) => (epochNanosOf(date) ?? 0n) % TIME_STEPS.day === 0n) ? "DATE" : "TIMESTAMP";
 }

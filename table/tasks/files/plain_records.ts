@@ -27,25 +27,41 @@ const NUMBER = r`-?(?:0|[1-9]\d{0,14})(?:\.\d{1,20})?(?:[eE][+-]?\d\d?)?`;
 const LEAP_YEAR = r`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|[2468][048]00)`;
 const DAY = r`(?!0000)(?:\d{4}-(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|` +
   r`(?:0[13578]|1[02])-31)|${LEAP_YEAR}-02-29)`;
-/** A `Date` has no digits beyond milliseconds. */
-const TIMESTAMP = r`${DAY}(?:[T ](?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,3}0{0,3})?Z?)?`;
+const CLOCK = r`(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d`;
+/** DuckDB would drop any further digits. */
+const [MICROS, NANOS] = [r`(?:\.\d{1,6}0{0,3})?`, r`(?:\.\d{1,9})?`];
+const TIMESTAMP = `${DAY}(?:[T ]${CLOCK}${MICROS}Z?)?`;
+/** 64 bits of nanoseconds reach from 1677 to 2262. */
+const TIMESTAMP_NS = `(?=1[7-9]|2[01])${DAY}(?:[T ]${CLOCK}${NANOS}Z?)?`;
 
-const CSV_VALUES = {
+type Patterns = Partial<Record<Declared["kind"], string>>;
+
+const DATES: Patterns = {
+  date: TIMESTAMP,
+  day: DAY,
+  "instant(us)": TIMESTAMP,
+  "instant(ns)": TIMESTAMP_NS,
+  "timestamp(us)": TIMESTAMP,
+  "timestamp(ns)": TIMESTAMP_NS,
+};
+const TIMES: Patterns = { ...DATES, "time(us)": CLOCK + MICROS, "time(ns)": CLOCK + NANOS };
+
+const CSV_VALUES: Patterns = {
   number: NUMBER,
   bigint: r`-?\d{1,18}`,
+  int32: r`-?\d{1,9}`,
   boolean: "(?:true|false|True|False|TRUE|FALSE|[01])",
-  date: TIMESTAMP,
+  ...TIMES,
 };
 
 const JSON_STRING = r`"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*"`;
-const JSON_VALUES: Partial<Record<Declared["kind"], string>> = {
+const JSON_VALUES: Patterns = {
   string: JSON_STRING,
   number: NUMBER,
   bigint: r`-?(?:0|[1-9]\d{0,17})`,
   int32: r`-?(?:0|[1-9]\d{0,8})`,
   boolean: "(?:true|false)",
-  date: `"${TIMESTAMP}"`,
-  day: `"${DAY}"`,
+  ...Object.fromEntries(Object.entries(TIMES).map(([kind, text]) => [kind, `"${text}"`])),
 };
 const JSON_SCALAR = r`${JSON_STRING}|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d\d?)?|true|false|null`;
 /** The nesting up to which the values of other properties are plain. */
@@ -71,12 +87,13 @@ function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | und
   for (const index of layout.unnamed) fields[index] = "";
   const columns = new Map<string, string>();
   for (const column of layout.columns.filter(({ index }) => index >= 0)) {
-    const [{ name, index }, { base, isNullable }] = [column, parseType(column.type)];
-    columns.set(name, base === "string" && !isNullable ? `coalesce(c${index}, '')` : `c${index}`);
-    if (base === "string") continue;
-    const value = csvValue(base, column, options);
+    const [{ name, index }, type] = [column, parseType(column.type)];
+    const { kind, isNullable } = type;
+    columns.set(name, kind === "string" && !isNullable ? `coalesce(c${index}, '')` : `c${index}`);
+    if (kind === "string") continue;
+    const value = csvValue(type, column, options);
     fields[index] = `(?:${value}|"${value}"${isNullable ? "|" : ""})`;
-    types[index] = sqlTypeOf({ kind: base, isNullable });
+    types[index] = sqlTypeOf(type);
   }
   // These rows are skipped or refused by a Bag.
   const others = [
@@ -105,10 +122,17 @@ function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | und
   };
 }
 
-function csvValue(base: keyof typeof CSV_VALUES, { numbers }: CsvColumn, options: ReadCsvOptions): string {
-  if (base === "date" && options.dateFormat !== undefined) return "(?!)";
+function csvValue(type: Declared, { numbers }: CsvColumn, options: ReadCsvOptions): string {
+  if (type.kind in DATES && options.dateFormat !== undefined) return "(?!)";
   const hasPoints = (numbers.decimal ?? options.decimal) === ".";
-  return base === "number" && !hasPoints ? r`-?\d{1,15}` : CSV_VALUES[base];
+  if (type.kind === "decimal") return decimalValue(type, hasPoints);
+  return type.kind === "number" && !hasPoints ? r`-?\d{1,15}` : CSV_VALUES[type.kind] ?? "(?!)";
+}
+
+/** Matches the numbers that fit a decimal. DuckDB would round a longer fraction. */
+function decimalValue({ precision, scale }: Declared & { kind: "decimal" }, hasPoints = true): string {
+  const whole = precision > scale ? r`(?:0|[1-9]\d{0,${precision - scale - 1}})` : "0";
+  return `-?${whole}${scale > 0 && hasPoints ? r`(?:\.\d{1,${scale}})?` : ""}`;
 }
 
 function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader | undefined {
@@ -162,6 +186,8 @@ function keyOf(name: string): string {
 function jsonValue(type: Declared): string {
   const value = type.kind === "list"
     ? sequence("[", jsonValue(type.item), "]")
+    : type.kind === "decimal"
+    ? decimalValue(type)
     : JSON_VALUES[type.kind] ?? "(?!)";
   return type.isNullable ? `(?:${value}|null)` : value;
 }

@@ -75,7 +75,8 @@ export async function generalQuery(
   schema: Schema,
   counts: Counts,
 ): Promise<string> {
-  const fields = fieldsOf(split).filter(({ name }) => schema.some((column) => column.name === name));
+  const fields = fieldsOf(split).filter(({ name }) => schema.some((column) => column.name === name))
+    .map(withMicroseconds);
   const batches = async function* () {
     for await (const batch of readSplit(split, () => void counts[0]++)) {
       counts[1] += batch.length;
@@ -93,6 +94,15 @@ export async function generalQuery(
       : named(constantOf(constants.get(name), type), name)
   );
   return applied(stored, select(items));
+}
+
+/** With `isForTable`, the readers keep the microseconds of a `"date"`, because a `TIMESTAMP` holds them. */
+function withMicroseconds({ name, type }: Field<Declared>): Field<Declared> {
+  if ("item" in type) {
+    return { name, type: { ...type, item: withMicroseconds({ name, type: type.item }).type } };
+  }
+  if ("fields" in type) return { name, type: { ...type, fields: type.fields.map(withMicroseconds) } };
+  return { name, type: type.kind === "date" ? { ...type, kind: "instant(us)" } : type };
 }
 
 function fieldsOf({ options, layout }: Pick<Split, "options" | "layout">): Field<Declared>[] {

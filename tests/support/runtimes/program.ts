@@ -55,6 +55,12 @@ const security: Security = {
   const { doubled, more, when, bytes } = await values.result();
   print("values", [...doubled], String(more.get("big")), when.toISOString(), bytes.length, bytes.at(-1));
 
+  const later = client.map(
+    (at: Temporal.Instant) => at.add({ seconds: 1 }),
+    [new Temporal.Instant(-1n), new Temporal.Instant(1n)],
+  );
+  print("instants", await client.gather(later));
+
   const large = client.submit(
     (length: number) => Uint8Array.from({ length }, (_, i) => i % 251),
     3_000_000,

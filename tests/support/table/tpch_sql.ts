@@ -3,11 +3,14 @@
 const REVENUE = "l_extendedprice * (1 - l_discount)";
 const CODES = "('13', '31', '23', '29', '30', '18', '17')";
 
-/** The queries, by number. Query 11 has one more sort key, because its values tie. */
+/**
+ * The queries, by number. Query 1 casts the sum that has too many digits for a `number`. Query 11 has one
+ * more sort key, because its values tie.
+ */
 export const TPCH_SQL: Readonly<Record<number, string>> = {
   1: `select l_returnflag, l_linestatus, sum(l_quantity) sum_qty, sum(l_extendedprice) sum_base_price,
-      sum(${REVENUE}) sum_disc_price, sum(${REVENUE} * (1 + l_tax)) sum_charge, avg(l_quantity) avg_qty,
-      avg(l_extendedprice) avg_price, avg(l_discount) avg_disc, count(*) count_order
+      sum(${REVENUE}) sum_disc_price, sum(${REVENUE} * (1 + l_tax))::double sum_charge,
+      avg(l_quantity) avg_qty, avg(l_extendedprice) avg_price, avg(l_discount) avg_disc, count(*) count_order
     from lineitem where l_shipdate <= date '1998-12-01' - interval 90 day group by 1, 2 order by 1, 2`,
   2: `select s_acctbal, s_name, n_name, p_partkey, p_mfgr, s_address, s_phone, s_comment
     from part, supplier, partsupp, nation, region

@@ -41,7 +41,7 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
         sum_qty: "sum(l_quantity)",
         sum_base_price: "sum(l_extendedprice)",
         sum_disc_price: `sum(${REVENUE})`,
-        sum_charge: `sum(${REVENUE} * (1 + l_tax))`,
+        sum_charge: `sum(${REVENUE} * (1 + l_tax))::double`,
         avg_qty: "avg(l_quantity)",
         avg_price: "avg(l_extendedprice)",
         avg_disc: "avg(l_discount)",
