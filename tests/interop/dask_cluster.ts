@@ -18,13 +18,16 @@ import {
   delayed,
   DistributedError,
   environ,
+  fireAndForget,
   type Future,
   getTaskStream,
   MemorySampler,
   performanceReport,
+  progress,
   Scheduler,
   span,
   TaskError,
+  wait,
   Worker,
   workerClient,
 } from "../../mod.ts";
@@ -391,6 +394,21 @@ Deno.test("Client.cancel on Dask's own scheduler propagates through tasks that h
     await first.cancel({ force });
     assertEquals([last.status, await other.result(LONG)], ["cancelled", 11]);
   }
+});
+
+Deno.test("Client.close rejects for unread failures on Dask's own scheduler, which names no cause", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  const client = await Client.connect(address);
+  const pass = (..._: unknown[]) => 1;
+  const read = client.submit(pass, client.python("lambda: 1 / 0")());
+  await progress([client.python("lambda: {}['unread']")()], { ...LONG, terminal: false });
+  await wait([read], LONG);
+  await read.exception();
+  using accepted = client.submit(pass);
+  fireAndForget(accepted);
+  const { message } = await assertRejects(() => client.close(), DistributedError);
+  assertMatch(message, /^1 task failed, .*unread.*\n[^\n]*$/);
 });
 
 Deno.test("a shared Future whose task Dask's own scheduler has forgotten is cancelled", async () => {
