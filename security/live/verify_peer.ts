@@ -6,6 +6,7 @@
 
 import type { TlsInfo } from "../tls_session_info.ts";
 import { grantText, joinedIdentity } from "../../protocol/messages/types/access_grant.ts";
+import { wallNow } from "../../internal/async/real_time.ts";
 import type { TlsContext } from "./tls_context.ts";
 import { diagnose } from "../x509/explain_rejection.ts";
 import type { Purpose } from "../x509/path_validation.ts";
@@ -43,7 +44,7 @@ export function admit(
 ): AdmittedPeer {
   const chain = readChain(shown, peer);
   const cas = context.trust.anchors(acceptsTokens);
-  const now = new Date();
+  const now = new Date(wallNow());
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
   const verdict = context.trust.admit(chain, { now, purpose }, acceptsTokens);
   if ("kind" in verdict) {
