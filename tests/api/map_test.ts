@@ -140,7 +140,7 @@ Deno.test("Client.map of an asynchronous iterable propagates errors, and stops r
     }
     await left.promise;
     const late = client.map(inc, count(3));
-    await client.close();
+    await client.close({ cancel: true });
     await assertRejects(() => Array.fromAsync(late), SchedulerClosed);
   });
 });

@@ -28,6 +28,7 @@ Deno.test("FailureLog gives retried attempts one line, counts equal errors, and 
     "Compute Failed",
     'Further attempts of crawl failed: 1, the latest with Error("503")',
   ]);
+  await cluster.close({ cancel: true });
 });
 
 Deno.test("FailureLog logs five errors of a class that differ in their message, and any error of another class", async () => {
@@ -42,6 +43,7 @@ Deno.test("FailureLog logs five errors of a class that differ in their message, 
     ...Array(6).fill("Compute Failed"),
     'Further tasks of crawl failed: 3, the latest with Error("page 7")',
   ]);
+  await cluster.close({ cancel: true });
 });
 
 Deno.test("FailureLog repeats only the beginning of a long error in its count", async () => {
@@ -56,4 +58,5 @@ Deno.test("FailureLog repeats only the beginning of a long error in its count", 
     "Compute Failed",
     `Further tasks of crawl failed: 1, the latest with Error("${"x".repeat(53)}…`,
   ]);
+  await cluster.close({ cancel: true });
 });
