@@ -63,7 +63,7 @@ Deno.test("A job's record has what its program did, also after a restart of the 
   await cluster.restart();
   await client.submit(async () => await (await workerClient()).submit(() => 1).result()).result();
   await client.with({ resources: { GPU: 1 } }).submit(parse, 5).cancel();
-  await client.close();
+  await client.close({ cancel: true });
   await cluster.restart();
 
   const job = await (await cluster.as("users", "bob")).get("etl");
