@@ -1,6 +1,7 @@
 /** Times and decimals keep all their digits in a Table, or are refused with the type to ask for. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import * as bag from "../../bag.ts";
 import { fromBag, readCsv, readNdjson, readParquet, sql, type Table } from "../../table.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
@@ -154,6 +155,19 @@ Deno.test("A Table keeps the digits of times and decimals", async (t) => {
         money: 12345678901234568,
       }],
     );
+  });
+
+  await t.step("and drops none of a timestamp of 96 bits", async () => {
+    const path = fileURLToPath(new URL("testdata/int96.parquet", import.meta.url));
+    const table = readParquet(client, path, { blockSize: 1 });
+    assertEquals(await table.select({ us: "us::varchar" }).toArray(), [
+      { us: "1969-12-31 23:59:59.999999" },
+      { us: null },
+      { us: "9999-12-31 23:59:59.999999" },
+    ]);
+    await assertRejects(() => table.select({ ns: "ns::varchar" }).toArray(), Error, '"instant(ns)"');
+    const rows = bag.readParquet(client, path, { columns: { ns: "instant(ns)?" } });
+    assertEquals(await rows.map(({ ns }) => ns?.epochNanoseconds).toArray(), [0n, undefined, 1n]);
   });
 
   await t.step("and a Bag drops none in the variants that DuckDB writes", async () => {

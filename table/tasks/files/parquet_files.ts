@@ -97,16 +97,19 @@ export async function parquetQuery(session: Session, split: Split, schema: Schem
     layoutOf(split).map(({ name, column, isEmpty }) => [name, isEmpty ? undefined : column]),
   );
   const columns = schema.flatMap(({ name }) => stored.get(name) ?? []);
+  const { path, source } = await verified(session, split, columns);
+  const int96 = int96Columns(source, columns);
   const items = schema.map(({ name, type }) => {
     const column = stored.get(name);
     return named(
-      column === undefined ? constantOf(constants.get(name), type) : castOf(file, column, type),
+      column === undefined
+        ? constantOf(constants.get(name), type)
+        : castOf(file, column, type, int96.includes(column)),
       name,
     );
   });
-  const path = await verifiedPath(session, split, columns);
   return `${select(items)} from ${
-    reader(path)
+    reader(path, int96.length > 0 ? "struct" : "timestamp")
   } as file where file.${ROW_NUMBER} >= ${start} and file.${ROW_NUMBER} < ${end}`;
 }
 
@@ -130,9 +133,22 @@ async function describeFile(session: Session, storage: Storage, file: FileInfo):
   }
 }
 
-function reader(path: string): string {
+/**
+ * Returns those of `columns` that are timestamps of 96 bits. DuckDB drops their nanoseconds unless it reads
+ * them as structs. That would also change the types of nested ones, so beside those it returns none.
+ */
+function int96Columns({ metadata, fields }: ParquetFile, columns: readonly string[]): string[] {
+  const names = (metadata.row_groups[0]?.columns ?? [])
+    .flatMap(({ meta_data: chunk }) => chunk?.type === "INT96" && chunk.path_in_schema[0] || [])
+    .filter((name) => columns.includes(name));
+  return fields.some(({ name, type }) => names.includes(name) && type.kind !== "timestamp") ? [] : names;
+}
+
+function reader(path: string, int96: "timestamp" | "struct" = "timestamp"): string {
   // Most writers leave NaN out of a column's minimum and maximum, so those must not decide a filter.
-  return `read_parquet(${literal(path)}, hive_partitioning = false, can_have_nan = true)`;
+  return `read_parquet(${
+    literal(path)
+  }, hive_partitioning = false, can_have_nan = true, int96_as = '${int96}')`;
 }
 
 /** Whether DuckDB can open a file itself. It would take some characters for a glob. */
@@ -140,17 +156,22 @@ function isOpenable({ url }: FileInfo): boolean {
   return schemeOf(url) === undefined && !/[*?[\\]/.test(url.replaceAll(sep, "/"));
 }
 
-/** Returns the path at which DuckDB reads a split. It ignores page checksums, so they are checked here. */
-async function verifiedPath(session: Session, split: Split, columns: readonly string[]): Promise<string> {
+/** Returns a split's file, and its path for DuckDB. That ignores page checksums, so they are checked here. */
+async function verified(
+  session: Session,
+  split: Split,
+  columns: readonly string[],
+): Promise<{ path: string; source: ParquetFile }> {
   const [{ file, start, end }, storage] = [split, new Storage(split.options)];
   if (isOpenable(file)) {
-    await (await ParquetFile.open(storage, file, detailOf(split).run)).verify(columns, split);
-    return file.url;
+    const source = await ParquetFile.open(storage, file, detailOf(split).run);
+    await source.verify(columns, split);
+    return { path: file.url, source };
   }
   const source = await ParquetFile.open(storage, file);
   const path = await copyOf(session, storage, file, source, { start, end, columns });
   await source.verify(columns, split, new ParquetBytes(storage, await storage.stat(path) as FileInfo));
-  return path;
+  return { path, source };
 }
 
 async function copyOf(

@@ -35,9 +35,23 @@ export async function widenedFor(
   return changed.length === 0 ? type : await commonType(session, [type, own]);
 }
 
-/** Returns the SQL for a stored column in the type of all files. Like a Bag, it drops no digit. */
-export function castOf({ url }: FileInfo, column: string, type: string): string {
+/**
+ * Returns the SQL for a stored column in the type of all files. Like a Bag, it drops no digit.
+ *
+ * @param isInt96 Whether it is a timestamp of 96 bits that DuckDB reads as a struct of a date and a time.
+ */
+export function castOf({ url }: FileInfo, column: string, type: string, isInt96: boolean): string {
   const value = `file.${identifier(column)}`;
+  if (isInt96) {
+    const message =
+      `${displayUrl(url)}: the column ${identifier(column)} has nanoseconds, which a TIMESTAMP ` +
+      'would drop. Read it as a Bag with the type "instant(ns)", and use fromBag';
+    return cast(
+      `case when epoch_ns(${value}.time) % 1000 <> 0 then error(${literal(message)})
+        else ${value}.date + ${value}.time::TIME end`,
+      type,
+    );
+  }
   const integers = replaceInType(type, /\bDOUBLE\b/g, "HUGEINT");
   if (integers === type) return cast(value, type);
   const failure = (what: string) =>

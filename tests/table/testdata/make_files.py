@@ -32,3 +32,12 @@ decimals = pyarrow.table(
     }
 )
 pyarrow.parquet.write_table(decimals, "wide_decimals.parquet")
+
+# The timestamps of Spark and Hive.
+times = pyarrow.table(
+    {
+        "us": pyarrow.array([-1, None, 253_402_300_799_999_999], pyarrow.timestamp("us")),
+        "ns": pyarrow.array([0, None, 1], pyarrow.timestamp("ns")),
+    }
+)
+pyarrow.parquet.write_table(times, "int96.parquet", row_group_size=2, use_deprecated_int96_timestamps=True)
