@@ -155,12 +155,17 @@ export class Bag<out T> implements AsyncIterable<T> {
    * it has a `concurrency` or a `rate`. The rows keep their order in any case.
    *
    * ```ts
-   * import { Client } from "jsr:@dask/distributed";
+   * import { Client, currentTask } from "jsr:@dask/distributed";
    * import { from } from "jsr:@dask/distributed/bag";
    *
    * await using client = await Client.connect();
-   * const pages = from(client, ["data:,a", "data:,b"])
-   *   .map(async (url) => await (await fetch(url)).text(), { concurrency: 50, rate: "100/s", retries: 3 });
+   * const pages = from(client, ["data:,a", "data:,b"]).map(async (url) => {
+   *   const response = await fetch(url);
+   *   const text = await response.text();
+   *   if (response.ok) return text;
+   *   currentTask().retryAfter(response);
+   *   throw new Error(`HTTP ${response.status} from ${url}`);
+   * }, { concurrency: 50, rate: "100/s", retries: { times: 3 } });
    * console.log(await pages.toArray()); // [ "a", "b" ]
    * ```
    *

@@ -23,6 +23,7 @@ import { FunctionLoadError } from "../worker/executor/guest/functions/function_l
 import { classesOf, loadFunction } from "../worker/executor/guest/functions/load_function.ts";
 import { type LocalCode, localCode } from "../worker/executor/guest/functions/local_code.ts";
 import type { ModuleVersions } from "../worker/executor/guest/modules/module_versions.ts";
+import { passOnWait } from "../worker/executor/retry_after.ts";
 import { placeInputs } from "../worker/executor/substitute_dependencies.ts";
 
 /** What a replay needs from its caller. */
@@ -39,7 +40,13 @@ announceReplays(() => replayed.getStore());
 /** Returns or throws what a task's function does. A cache is neither read nor written. */
 export function replayCall(call: TaskCall, host: ReplayHost): unknown {
   const { key, attempt, worker } = call;
-  const task = { key: key as Key, attempt, worker: worker ?? "" as Address, signal: host.signal };
+  const task: CurrentTask = {
+    key: key as Key,
+    attempt,
+    worker: worker ?? "" as Address,
+    signal: host.signal,
+    retryAfter: (response) => void passOnWait(response, undefined),
+  };
   const code = { specifierOf, relocate: host.relocate };
   return replayed.run(task, () => localCode.run(code, () => callUserFunction(call, host)));
 }

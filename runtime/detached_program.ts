@@ -9,7 +9,7 @@ export interface DetachedProgram
   source(url: string): string | undefined;
   /** Returns what `name` meant in the module at `importer` when the program was submitted, if it is known. */
   resolve(name: string, importer: string): string | undefined;
-  /** The exports of each uploaded module that has finished loading, by its URL. The modules add themselves. */
+  /** The exports of each uploaded module that has finished loading, by its URL. Modules add themselves. */
   readonly exports: Map<string, Readonly<Record<string, unknown>>>;
 }
 

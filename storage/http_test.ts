@@ -1,7 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { sourceOf } from "../formats/options.ts";
 import { readRows } from "../tests/support/files/files.ts";
-import { requestedWaitMs } from "./requests.ts";
 import { FileChangedError, type FileInfo, Storage, StorageError } from "./storage.ts";
 
 function serve(handler: (request: Request) => Response): { url: string } & AsyncDisposable {
@@ -79,17 +78,4 @@ Deno.test("A request waits as long as the server asks, up to a limit", async () 
   const [first = 0, second = 0] = times;
   assert(second - first >= 1000, `${times}`);
   await assertRejects(() => new Storage().stat(`${server.url}/long`), StorageError, "The limit is 300 s");
-});
-
-Deno.test("requestedWaitMs reads seconds, dates and RateLimit", () => {
-  const date = "Mon, 01 Jan 2024 10:00:00 GMT";
-  const cases: [Record<string, string>, number][] = [
-    [{}, 0],
-    [{ "retry-after": "soon" }, 0],
-    [{ "retry-after": "15" }, 15_000],
-    [{ "retry-after": "Mon, 01 Jan 2024 10:00:07 GMT", date }, 7000],
-    [{ "retry-after": date }, 0],
-    [{ ratelimit: '"day";r=900;t=80000, "resolvers";r=0;t=55' }, 55_000],
-  ];
-  for (const [headers, ms] of cases) assertEquals(requestedWaitMs({ headers: new Headers(headers) }), ms);
 });

@@ -2,6 +2,7 @@
 
 import { systemClock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
+import { requestedWaitMs } from "../internal/retry_after.ts";
 import { systemFaultOf } from "../internal/system_errors.ts";
 import { retry } from "../internal/async/retry.ts";
 import { displayUrl, FileChangedError, type FileInfo, NoRangesError, StorageError } from "./backend.ts";
@@ -97,20 +98,10 @@ export async function send(url: string, init: RequestInit): Promise<Reply> {
   };
   if (!TRANSIENT_STATUSES.has(reply.status)) return reply;
   await reply.discard();
-  throw new TransientError(`the server answered with status ${reply.status}`, requestedWaitMs(reply));
-}
-
-/**
- * Returns the wait in `Retry-After` (RFC 9110, 10.2.3), or else that of the used-up limits in `RateLimit`.
- */
-export function requestedWaitMs({ headers }: Pick<Reply, "headers">): number {
-  const after = headers.get("retry-after") ?? "";
-  if (/^\d+(\.\d+)?$/.test(after)) return Number(after) * 1000;
-  // The server's own time is the reference, because the clocks may differ.
-  const untilDate = Date.parse(after) - (Date.parse(headers.get("date") ?? "") || Date.now());
-  if (!Number.isNaN(untilDate)) return Math.max(0, untilDate);
-  const usedUp = (headers.get("ratelimit") ?? "").split(",").filter((limit) => /;\s*r=0\b/.test(limit));
-  return Math.max(0, ...usedUp.map((limit) => Number(/;\s*t=(\d+)/.exec(limit)?.[1] ?? 0) * 1000));
+  throw new TransientError(
+    `the server answered with status ${reply.status}`,
+    requestedWaitMs(reply.headers) || 0,
+  );
 }
 
 /** How a backend requests a file, and interprets the replies. */

@@ -17,6 +17,7 @@ import {
 import type { CachedTaskInfo, SkipRule } from "../protocol/messages/functions/cached_tasks.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
+import { passOnWait } from "../worker/executor/retry_after.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import type { ExternalIo, Waiting } from "./external_io.ts";
@@ -98,6 +99,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
 
   get attempt(): number {
     return this.request.attempt ?? 1;
+  }
+
+  get retryAfter(): CurrentTask["retryAfter"] {
+    return (response) => void passOnWait(response, this.channel);
   }
 
   get skipRule(): SkipRule | undefined {

@@ -9,6 +9,7 @@ import { errorInfo } from "../../protocol/values/errors/remote_error.ts";
 import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import { announceCalls, type CurrentTask, currentTask } from "../../worker/executor/current_task.ts";
 import { isReschedule } from "../../worker/executor/reschedule.ts";
+import { passOnWait } from "../../worker/executor/retry_after.ts";
 import { callTimeoutError, cancelledError } from "../../worker/executor/stopped_task_errors.ts";
 import type { StepSettings } from "./pass.ts";
 import { Permits } from "./permits.ts";
@@ -37,10 +38,19 @@ export class Caller implements Disposable {
   readonly #settings: StepSettings;
   readonly #task = currentTask();
   readonly #stopped = new AbortController();
+  readonly #channel = findTaskServices()?.channel(); // a task that the program replays has none
   readonly #permits: Permits | undefined = undefined;
+  /** The waits that calls have passed on. No attempt starts before they are over. */
+  readonly #waits = new Set<Promise<unknown>>();
   /** What must hear of a stop. Thousands of listeners on one signal would be slow. */
   readonly #onStop = new Set<(reason: unknown) => void>();
   readonly #stopWithTask = () => this.stop(this.#task.signal.reason);
+  readonly #retryAfter: CurrentTask["retryAfter"] = (response) => {
+    const milliseconds = passOnWait(response, this.#channel);
+    if (milliseconds === 0 || this.#stopped.signal.aborted) return;
+    const wait: Promise<unknown> = this.#sleep(milliseconds).then(() => this.#waits.delete(wait));
+    this.#waits.add(wait);
+  };
 
   /** @param onTick Called about once a second while calls overlap. */
   constructor(settings: StepSettings, onTick: () => void) {
@@ -50,11 +60,9 @@ export class Caller implements Disposable {
       const attempt = attempts.getStore();
       return attempt?.task === task ? attempt : undefined;
     });
-    const services = settings.isLimited ? findTaskServices() : undefined;
-    const channel = services?.channel(); // a task that the program replays has none
-    if (channel !== undefined) {
-      services?.secede(); // the tasks that hold the permits may need the thread
-      this.#permits = new Permits(channel, this.#stopped.signal, onTick);
+    if (settings.isLimited && this.#channel !== undefined) {
+      findTaskServices()?.secede(); // the tasks that hold the permits may need the thread
+      this.#permits = new Permits(this.#channel, this.#stopped.signal, onTick);
     }
     task.signal.addEventListener("abort", this.#stopWithTask);
   }
@@ -74,6 +82,7 @@ export class Caller implements Disposable {
     // The function may modify its argument before it fails.
     const original = retries > 0 || handler !== undefined ? bytesOf(input) : undefined;
     for (let number = 1;; number++) {
+      while (this.#waits.size > 0) await Promise.all(this.#waits);
       try {
         const attempt = () => this.#attempt(() => fn(input), number);
         return { isDone: true, value: await (this.#permits?.use(attempt) ?? attempt()) };
@@ -99,7 +108,7 @@ export class Caller implements Disposable {
 
   async #attempt<T>(call: () => T, number: number): Promise<Awaited<T>> {
     this.#stopped.signal.throwIfAborted();
-    using attempt = new Attempt(this.#task, number, this.#settings.timeout);
+    using attempt = new Attempt(this.#task, number, this.#settings.timeout, this.#retryAfter);
     const abort = (reason: unknown) => attempt.abort(reason);
     this.#onStop.add(abort);
     try {
@@ -132,13 +141,20 @@ export class Caller implements Disposable {
 class Attempt implements CurrentTask, Disposable {
   readonly task: CurrentTask;
   readonly attempt: number;
+  readonly retryAfter: CurrentTask["retryAfter"];
   #controller: AbortController | undefined = undefined;
   #timer: ReturnType<typeof setTimeout> | undefined = undefined;
   /** Gives up waiting for the function. */
   #abandon: (reason: unknown) => void = () => {};
 
   /** @param timeout In milliseconds. */
-  constructor(task: CurrentTask, attempt: number, timeout: number | undefined) {
+  constructor(
+    task: CurrentTask,
+    attempt: number,
+    timeout: number | undefined,
+    retryAfter: CurrentTask["retryAfter"],
+  ) {
+    this.retryAfter = retryAfter;
     this.task = task;
     this.attempt = attempt;
     if (timeout !== undefined) this.#timeOutAfter(timeout, timeout);

@@ -5,9 +5,9 @@
  * two closures of one factory have the same. `submit` is synchronous, so the exports are read with `require`,
  * which returns the module that `import` has already evaluated.
  *
- * The modules of a detached job report their exports instead. They come from a load hook, and with such a hook
- * Deno's `require` first analyses the file at that path on the disk. It blocks the event loop meanwhile, so it
- * never returns if it must ask a registry, or wait for another import.
+ * The modules of a detached job report their exports instead. They come from a load hook, and with such a
+ * hook Deno's `require` first analyses the file at that path on the disk. It blocks the event loop meanwhile,
+ * so it never returns if it must ask a registry.
  */
 
 import type { AnyNode } from "acorn";

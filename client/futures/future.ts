@@ -399,7 +399,11 @@ showAs(Future.prototype, ({ status, key }) => ({ status, key }));
  * import { Client, fireAndForget } from "jsr:@dask/distributed";
  *
  * await using client = await Client.connect();
- * const notify = (name: string) => fetch(`http://127.0.0.1:1/done/${name}`).catch(() => null);
+ * const notify = async (name: string) => {
+ *   const response = await fetch(`data:,${name}`); // stands for a webhook
+ *   await response.body?.cancel();
+ *   if (!response.ok) throw new Error(`HTTP ${response.status}`);
+ * };
  * const future = client.submit(notify, "import");
  * fireAndForget(future);
  * future.release(); // the task goes on

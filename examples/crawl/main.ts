@@ -8,10 +8,14 @@ import { from } from "jsr:@dask/distributed/bag";
 const MAX_PAGES = 1000;
 
 async function fetchPage(url: string): Promise<{ url: string; title: string; links: string[] }> {
-  const response = await fetch(url, { signal: currentTask().signal });
+  const { signal, retryAfter } = currentTask();
+  const response = await fetch(url, { signal });
   const html = await response.text();
   // Throwing makes the cluster retry, which helps only if the problem is temporary.
-  if (response.status === 429 || response.status >= 500) throw new Error(`${url} HTTP ${response.status}`);
+  if (response.status === 429 || response.status >= 500) {
+    retryAfter(response); // pauses all requests, if the server asks for that
+    throw new Error(`${url} HTTP ${response.status}`);
+  }
   if (!response.ok) return { url, title: `HTTP ${response.status}`, links: [] };
   // Regular expressions keep the example short. Real pages need an HTML parser.
   const title = /<title>(.*?)<\/title>/i.exec(html)?.[1] ?? "";

@@ -183,6 +183,7 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
     steps: kind(same([{ name: "f", done: 2, failed: 0 }], []), [ABSENT, [{ name: "f" }], [null]]),
   },
   "permits-used": { key: KEY, run: NAME, asked: COUNT, granted: COUNT, started: COUNT, ended: COUNT },
+  "retry-after": { key: KEY, seconds: kind(same(0.5, 3600), [ABSENT, "1", 0, 3601, NaN]) },
   "job-programs": {
     programs: kind(same([["a", 0], ["b", null]], []), [ABSENT, ["a"], [["a"]], [["a", 1.5]]]),
   },

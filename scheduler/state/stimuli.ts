@@ -262,6 +262,8 @@ export function handleWorker(
       return m.features.jobs.rowsCounted(ws, message);
     case "permits-used":
       return m.features.limiters.permitsUsed(ws, message);
+    case "retry-after":
+      return m.features.holdBack.retryAfter(ws, message);
     case "job-programs":
       return m.extensions.programsListed(m, ws, message);
     case "task-output":

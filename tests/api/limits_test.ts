@@ -1,7 +1,7 @@
 /** The options `rate`, `concurrency` and `limitName`, in virtual time. */
 
-import { assert, assertEquals, assertThrows } from "@std/assert";
-import { delayed } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { currentTask, delayed, Reschedule } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
 /** Returns the most times that lie within `ms` of each other. */
@@ -41,6 +41,44 @@ Deno.test("A rate is reached by tasks that take longer than its period, and appl
   const step = delayed((before: number[]) => [...before, Date.now()]);
   const chain = client.with({ rate: "1/10s" }).compute(step(step(step([]))), { fuse: true });
   assertEquals(busiest(await chain.result(), 10_000), 1);
+});
+
+Deno.test("retryAfter also holds back the tasks that have a permit, and wait for a thread", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1, threadsPerWorker: 1, taskDuration: 1 });
+  const call = async (i: number) => {
+    const start = Date.now();
+    if (i === 0) {
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+      currentTask().retryAfter("600");
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+    }
+    return start;
+  };
+  const client = cluster.client.with({ concurrency: 20, pure: false });
+  const futures = client.map(call, Array(40).keys());
+  await cluster.advance("10s");
+  assertMatch(
+    (await cluster.client.explain(futures[1]?.key ?? "")).reason,
+    /^its limit is paused for another/,
+  );
+  const [first = 0, ...others] = await client.gather(futures);
+  assertEquals(new Set(others.map((start) => Math.floor((start - first) / 1000))), new Set([601]));
+});
+
+Deno.test("retryAfter delays a retry for the longest of its waits and the policy's, and a reschedule too", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: 1 });
+  const waiting = (start: number, reschedules: boolean) => {
+    if (Date.now() > start + 1000) return Math.floor((Date.now() - start) / 1000);
+    for (const seconds of ["10", "30", "20", null]) currentTask().retryAfter(seconds);
+    throw reschedules ? new Reschedule() : new Error("refused");
+  };
+  const now = () => cluster.client.with({ pure: false }).submit(() => Date.now()).result();
+  for (
+    const [delay, reschedules, seconds] of [["5s", false, 30], ["40s", false, 40], ["40s", true, 30]] as const
+  ) {
+    const client = cluster.client.with({ retries: { times: 1, delay, jitter: 0 } });
+    assertEquals(await client.submit(waiting, await now(), reschedules).result(), seconds);
+  }
 });
 
 Deno.test("Client.with refuses a malformed limit, and names the option", async () => {

@@ -1,4 +1,4 @@
-/** `currentTask()`: lets a running task read its key, attempt, worker and abort signal. */
+/** `currentTask()`: lets a running task read its key, attempt, worker and signal, and pass on a wait. */
 
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -18,6 +18,36 @@ export interface CurrentTask {
    * of a Bag with options, each call has its own signal, which the step's `timeout` aborts too.
    */
   readonly signal: AbortSignal;
+  /**
+   * Passes on the wait that a server asks for. Until it is over, this task or row is not retried, and nothing
+   * starts under its `rate` or `concurrency`, in the whole cluster. It returns at once: throw an error
+   * afterwards to get a retry.
+   *
+   * It takes a response, or the value of the header `Retry-After`: seconds, or an HTTP date. A response may
+   * also have a used-up `RateLimit`. Without a value it does nothing, and for a malformed one it logs a
+   * warning.
+   *
+   * ```ts
+   * import { Client, currentTask } from "jsr:@dask/distributed";
+   *
+   * async function download(url: string): Promise<string> {
+   *   const { signal, retryAfter } = currentTask();
+   *   const response = await fetch(url, { signal });
+   *   const text = await response.text();
+   *   if (response.ok) return text;
+   *   retryAfter(response);
+   *   throw new Error(`HTTP ${response.status} from ${url}`);
+   * }
+   *
+   * await using client = await Client.connect();
+   * const polite = client.with({ rate: "20/s", retries: { times: 3 } });
+   * console.log(await polite.submit(download, "data:,a").result()); // a
+   * ```
+   *
+   * @throws {RangeError} If the wait is longer than an hour. Nothing is delayed then.
+   * @throws {TypeError} If the argument is of another type, such as a number.
+   */
+  readonly retryAfter: (response: Pick<Response, "headers"> | string | null | undefined) => void;
 }
 
 /**

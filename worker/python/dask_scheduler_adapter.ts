@@ -104,6 +104,7 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
     case "task-output":
     case "rows-counted":
     case "permits-used":
+    case "retry-after":
       return undefined;
     case "fetch-failed":
       logger.warning(message.reason); // the fetch is retried, as on Dask's workers

@@ -1,6 +1,6 @@
 /**
  * Not in Dask: the messages between a running task and the scheduler, which the task's worker passes on. With
- * them the steps of Bags count their rows, and borrow permits for their calls.
+ * them the steps of Bags count their rows and borrow permits for their calls, and any task passes on a wait.
  */
 
 import type { StepRows } from "../monitoring/jobs.ts";
@@ -15,6 +15,7 @@ import {
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
+import { RETRY_AFTER_SECONDS_MAX } from "../types/task_limit.ts";
 
 /** Maximum number of steps in a report. */
 export const STEPS_MAX = 100;
@@ -50,8 +51,19 @@ export interface PermitsUsed {
   readonly ended: number;
 }
 
+/**
+ * Task → scheduler: a server has asked it to wait. The task does not start again meanwhile, and nothing
+ * starts under its `call_limit`, or without one under its own limit.
+ */
+export interface RetryAfter {
+  /** Operation name. */
+  readonly op: "retry-after";
+  /** Length of the wait, from now. */
+  readonly seconds: number;
+}
+
 /** What a running task tells the scheduler. */
-export type TaskReport = RowsCounted | PermitsUsed;
+export type TaskReport = RowsCounted | PermitsUsed | RetryAfter;
 
 /** Worker → scheduler: a report, with the key of its task. */
 export type KeyedReport<Report extends TaskReport = TaskReport> = Report & { readonly key: Key };
@@ -70,6 +82,7 @@ export interface PermitsGranted {
 
 /** Parses a report. It may come from the process of a task, which can forge it. */
 export function parseTaskReport(message: RawMessage): TaskReport {
+  if (message["op"] === "retry-after") return waitIn(message);
   return message["op"] === "rows-counted" ? rowsIn(message) : permitsIn(message);
 }
 
@@ -81,6 +94,11 @@ export function parseRowsCounted(message: RawMessage): KeyedReport<RowsCounted> 
 /** Parses a `permits-used` message. */
 export function parsePermitsUsed(message: RawMessage): KeyedReport<PermitsUsed> {
   return { ...permitsIn(message), key: checkKey(message, "key") };
+}
+
+/** Parses a `retry-after` message. */
+export function parseRetryAfter(message: RawMessage): KeyedReport<RetryAfter> {
+  return { ...waitIn(message), key: checkKey(message, "key") };
 }
 
 /** Parses a `permits-granted` message. */
@@ -111,6 +129,14 @@ function permitsIn(message: RawMessage): PermitsUsed {
   const [asked, granted] = [checkCount(message, "asked"), checkCount(message, "granted")];
   const [started, ended] = [checkCount(message, "started"), checkCount(message, "ended")];
   return { op: "permits-used", run: checkName(message, "run"), asked, granted, started, ended };
+}
+
+function waitIn(message: RawMessage): RetryAfter {
+  const { seconds } = message;
+  if (typeof seconds !== "number" || !(seconds > 0 && seconds <= RETRY_AFTER_SECONDS_MAX)) {
+    refuse(message, "seconds", `a duration of at most ${RETRY_AFTER_SECONDS_MAX} s`);
+  }
+  return { op: "retry-after", seconds };
 }
 
 function isCount(value: unknown): value is number {

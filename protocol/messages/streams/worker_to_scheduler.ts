@@ -7,7 +7,7 @@ import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import { parseJobPrograms } from "./detached_programs.ts";
 import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
-import { parsePermitsUsed, parseRowsCounted } from "./running_tasks.ts";
+import { parsePermitsUsed, parseRetryAfter, parseRowsCounted } from "./running_tasks.ts";
 import {
   type Address,
   checkAboutKey,
@@ -372,6 +372,7 @@ export const WORKER_STREAM = named({
   "task-output": { access: WORKERS, parse: parseTaskOutput },
   "rows-counted": { access: WORKERS, parse: parseRowsCounted },
   "permits-used": { access: WORKERS, parse: parsePermitsUsed },
+  "retry-after": { access: WORKERS, parse: parseRetryAfter },
   "job-programs": { access: WORKERS, parse: parseJobPrograms },
   "program-output": { access: WORKERS, parse: parseProgramOutput },
   "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },

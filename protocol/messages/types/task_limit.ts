@@ -8,6 +8,8 @@ export const RATE_COUNT_MAX = 1_000_000;
 export const RATE_SECONDS_MIN = 1;
 /** Maximum period of a rate, in seconds: a week. */
 export const RATE_SECONDS_MAX = 604_800;
+/** Maximum seconds for which a task can delay its retry and pause its limit: an hour. */
+export const RETRY_AFTER_SECONDS_MAX = 3600;
 
 /** At most `count` starts within any `seconds`. */
 export type Rate = readonly [count: number, seconds: number];

@@ -107,7 +107,7 @@ export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Ar
 /** Number of errors of the kind `PartialError` that this thread has decoded. */
 let partialErrors = 0;
 
-/** Calls `decode`. Returns undefined if it has read an error that may have been stored without some fields. */
+/** Calls `decode`. Returns undefined if it has read an error that may lack some fields. */
 export function decodeIfWhole(decode: () => unknown): { readonly value: unknown } | undefined {
   const before = partialErrors;
   const value = decode();

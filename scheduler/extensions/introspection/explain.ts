@@ -115,8 +115,11 @@ function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
   if (cause === "direct-copies") {
     return "its inputs are being copied from relayed workers, from which Python workers can't fetch";
   }
-  const { concurrency, rates, inUse, waiting } = cause;
+  const { concurrency, rates, inUse, waiting, pausedUntil } = cause;
   const limit = ts.limit?.name === undefined ? "its limit" : `its limit "${ts.limit.name}"`;
+  if (pausedUntil > m.now) {
+    return `${limit} is paused for another ${durationText(pausedUntil - m.now)}, as a server has asked`;
+  }
   const allowed = inUse >= concurrency
     ? `${count(concurrency, "task")} at once`
     : rates.map(([starts, seconds]) => `${count(starts, "start")} per ${seconds} s`).join(" and ");

@@ -52,6 +52,8 @@ export interface LimitUse {
   readonly rates: readonly Rate[];
   /** Number of permits that tasks, and the calls of running tasks, hold. */
   readonly inUse: number;
+  /** Time until which a server has asked to wait, in seconds since the epoch; `-Infinity` if none has. */
+  readonly pausedUntil: number;
   /** The tasks that wait for a permit. */
   readonly waiting: { readonly size: number };
 }

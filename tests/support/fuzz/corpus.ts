@@ -210,6 +210,7 @@ function ownMessages(): unknown[] {
     [
       { op: "rows-counted", key: "inc-1", run: "a", seconds: 1, steps: [{ name: "f", done: 2, failed: 1 }] },
       { op: "permits-used", key: "inc-1", run: "a", asked: 4, granted: 3, started: 2, ended: 1 },
+      { op: "retry-after", key: "inc-1", seconds: 1.5 },
     ],
     [{
       op: "task-output",

@@ -6,11 +6,12 @@
  * - It is suspended: only disconnected clients need it (`../disconnected_clients/`).
  * - It is a Python task, and its inputs are being copied from relayed workers (`../reachability/`).
  * - It may not rerun, and the journal can't record its start (`../journal/`).
- * - Its limit has no room (`../limits/`).
+ * - Its limit has no room, or is paused (`../limits/`).
  *
  * Such a task is in the state `waiting`, and no worker has it.
  */
 
+import type { KeyedReport, RetryAfter } from "../../../../protocol/messages/streams/running_tasks.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Check, Feature, HoldBackHooks } from "../../model/feature_hooks.ts";
 import { lacksDirectInput } from "../../model/relayed_results.ts";
@@ -89,8 +90,22 @@ export class HoldBack implements HoldBackHooks, Feature {
 
   mayMove(ts: TaskState): boolean {
     // A task keeps its permit as it moves, so it must not have used that yet.
-    return !this.#suspended.has(ts) && this.#limiters.of(ts)?.isRestored(ts) !== true &&
+    const limiter = this.#limiters.of(ts);
+    if (limiter !== undefined && (limiter.isRestored(ts) || limiter.pausedUntil > this.#m.now)) return false;
+    return !this.#suspended.has(ts) && !this.#retries.isDelayed(ts) &&
       !this.#needsJournal(ts);
+  }
+
+  /** Handles a running task's report that a server has asked it to wait. */
+  retryAfter(ws: WorkerState, { key, seconds }: KeyedReport<RetryAfter>): void {
+    const m = this.#m;
+    const ts = m.tasks.get(key);
+    // The report of a task that was sent ahead can overtake the end of its input.
+    if (ts === undefined || (ts.processingOn ?? ts.sentAheadTo) !== ws) return;
+    this.#retries.delay(ts, m.now + seconds);
+    const permitted = this.#limiters.pause(ts, m.now + seconds);
+    recallAll(m, permitted.filter(({ state }) => state === State.PROCESSING));
+    m.recommendAll(permitted.filter(({ state }) => state === State.QUEUED), State.WAITING);
   }
 
   review(): boolean { // hot: per task
@@ -117,9 +132,7 @@ export class HoldBack implements HoldBackHooks, Feature {
         ready.push(ts); // `stops` decides anew
       }
     }
-    for (const [ws, tasks] of Map.groupBy(sent, (ts) => ts.processingOn ?? ts.sentAheadTo as WorkerState)) {
-      recall(m, ws, tasks);
-    }
+    recallAll(m, sent);
     m.recommendAll(ready.length > 0 ? ready : this.#limiters.grant(m.now), State.PROCESSING);
   }
 
@@ -188,6 +201,12 @@ export class HoldBack implements HoldBackHooks, Feature {
       }
       check(waiting.size === 0 || dueAt <= opensAt + 1e-6, `limit "${id}" is not woken when it has room`);
     }
+  }
+}
+
+function recallAll(m: SchedulerMachine, sent: readonly TaskState[]): void {
+  for (const [ws, tasks] of Map.groupBy(sent, (ts) => ts.processingOn ?? ts.sentAheadTo as WorkerState)) {
+    recall(m, ws, tasks);
   }
 }
 

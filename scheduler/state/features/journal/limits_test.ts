@@ -76,3 +76,12 @@ Deno.test("A rate counts a run that failed during an outage, and the next run to
   f.worker(A, { op: "reschedule", key: "a" as Key, run_id: f.task("a")?.runId ?? -1, stimulus_id: "rejoin" });
   assertEquals([placedAt(f, 29), placedAt(f, 31)], ["", "a"]);
 });
+
+Deno.test("A limit stays paused across a restart, also if it has no rate", () => {
+  const f = limited({ concurrency: 1 });
+  f.pass(1);
+  f.worker(A, { op: "retry-after", key: "a" as Key, seconds: 60 });
+  f.finish("a");
+  restart(f);
+  assertEquals([placedAt(f, 58), placedAt(f, 64)], ["", "b"]);
+});

@@ -9,6 +9,8 @@
  * Running tasks can also borrow permits, one for each call that they make (`loan.ts`). Borrowers and waiting
  * tasks are served in the order of their priorities, so few tasks are half done at any time.
  *
+ * A task or call can pause the limiter, for as long as a server has asked it to wait.
+ *
  * A journal stores one time for a rate, {@linkcode Limiter.resumesAt}, instead of all starts of a period.
  */
 
@@ -68,6 +70,7 @@ export class Limiter {
   #evenAt = -Infinity;
   /** The `resumesAt` of the previous scheduler, which stands for the starts that this one has not seen. */
   #restoredAt = -Infinity;
+  #pausedUntil = -Infinity;
 
   constructor(id: string) {
     this.id = id;
@@ -84,6 +87,17 @@ export class Limiter {
   /** Continues from the {@linkcode Limiter.resumesAt} of the previous scheduler. */
   restore(resumesAt: number): void {
     this.#nextAt = this.#restoredAt = resumesAt;
+  }
+
+  /** End of the latest pause; `-Infinity` if there was none. */
+  get pausedUntil(): number {
+    return this.#pausedUntil;
+  }
+
+  /** Grants no permit before the time `until`. */
+  pause(until: number): void {
+    this.#pausedUntil = Math.max(this.#pausedUntil, until);
+    this.#nextAt = Math.max(this.#nextAt, until);
   }
 
   /** Seconds between evenly spaced starts; 0 without a rate. */
@@ -137,9 +151,10 @@ export class Limiter {
     return at;
   }
 
-  /** Time from which past starts no longer matter, so that a limiter without tasks can be dropped. */
+  /** Time from which past starts and pauses no longer matter, so that an empty limiter can be dropped. */
   get expiresAt(): number {
-    return Math.max((this.#starts.at(-1) ?? -Infinity) + this.#history[1] + MARGIN_SECONDS, this.#restoredAt);
+    const lastStart = this.#starts.at(-1) ?? -Infinity;
+    return Math.max(lastStart + this.#history[1] + MARGIN_SECONDS, this.#restoredAt, this.#pausedUntil);
   }
 
   /** Adds a ready task to the waiting ones. */
@@ -262,6 +277,7 @@ export class Limiter {
     this.#nextAt -= seconds;
     this.#evenAt -= seconds;
     this.#restoredAt -= seconds;
+    this.#pausedUntil -= seconds;
     this.#starts = this.#starts.map((at) => at - seconds);
     for (const permit of this.#permits.values()) permit.grantedAt -= seconds;
   }

@@ -76,6 +76,22 @@ export class Limiters implements Feature, Iterable<Limiter> {
     this.#store(limiter);
   }
 
+  /**
+   * Pauses the limit on a running task's calls, or else its own, until the time `until`. If that begins a
+   * pause, returns the tasks that have a permit and may not have used it.
+   */
+  pause(ts: TaskState, until: number): TaskState[] {
+    const spec = callLimitOf(ts) ?? ts.limit;
+    if (spec === null) return [];
+    const limiter = this.#open(spec.id);
+    const wasPaused = limiter.pausedUntil > this.#m.now;
+    limiter.pause(until);
+    this.#store(limiter);
+    return wasPaused
+      ? []
+      : [...limiter.holders.keys()].filter((one) => one !== ts && !limiter.hasStarted(one));
+  }
+
   #beginLoan(ts: TaskState, run: string | null): Loan | undefined {
     this.endLoan(ts);
     const spec = callLimitOf(ts);
@@ -157,7 +173,7 @@ export class Limiters implements Feature, Iterable<Limiter> {
 
   #store(limiter: Limiter): void {
     const { journal } = this.#m;
-    if (journal === null || limiter.rates.length === 0) return;
+    if (journal === null || (limiter.rates.length === 0 && limiter.pausedUntil <= this.#m.now)) return;
     journal.recordLater("rate", [limiter.id], () => ({ nextAt: limiter.resumesAt }));
   }
 

@@ -18,7 +18,7 @@ interface RetryDelay {
   heapIndex: number;
 }
 
-/** Decides on retries, and keeps the tasks that are waiting out their delay. Their state is `waiting`. */
+/** Decides on retries, and keeps the tasks that are waiting out their delay. */
 export class Retries implements RetryHooks, Feature {
   readonly #m: SchedulerMachine;
   readonly #byTime: Heap<RetryDelay> = new Heap((left, right) => left.at < right.at);
@@ -66,9 +66,10 @@ export class Retries implements RetryHooks, Feature {
     return this.#byTask.get(ts)?.at ?? null;
   }
 
-  /** Delays a task until the time `at`. */
+  /** Delays a task's next run until at least the time `at`. The task may still be running. */
   delay(ts: TaskState, at: number): void {
-    assert(!this.#byTask.has(ts), () => `Task "${ts.key}" already has a retry delay`);
+    if (at <= (this.endOf(ts) ?? -Infinity)) return;
+    this.remove(ts);
     const delay = { ts, at, heapIndex: -1 };
     this.#byTask.set(ts, delay);
     this.#byTime.push(delay);
@@ -76,7 +77,7 @@ export class Retries implements RetryHooks, Feature {
     this.#findDeadline();
   }
 
-  /** Removes a task that is being forgotten. */
+  /** Removes a task's delay, as when the task is forgotten. */
   remove(ts: TaskState): void { // hot: per task
     const delay = this.#byTask.size > 0 ? this.#byTask.get(ts) : undefined;
     if (delay === undefined) return;

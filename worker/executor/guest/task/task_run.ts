@@ -4,7 +4,9 @@ import type { CachedTaskInfo, SkipRule } from "../../../../protocol/messages/fun
 import type { Address, FunctionHash, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Program } from "../programs/program.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import { findTaskServices } from "../../../../runtime/task_client_interface.ts";
 import type { CurrentTask } from "../../current_task.ts";
+import { passOnWait } from "../../retry_after.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
 import { type Slots, StopRequest } from "../../channel/slots.ts";
@@ -153,6 +155,8 @@ export class TaskInfo implements CurrentTask, CachedTaskInfo {
   readonly #slots: Slots;
   readonly #controller = new AbortController();
   readonly #settings: TaskSettings;
+  /** Taken now, because `retryAfter` may be called from a callback that belongs to another task. */
+  readonly #channel = findTaskServices()?.channel();
   readonly worker: Address;
 
   /** `slots` has the task's stop request. */
@@ -169,6 +173,10 @@ export class TaskInfo implements CurrentTask, CachedTaskInfo {
 
   get attempt(): number {
     return this.#run.task[7]?.attempt ?? 1;
+  }
+
+  get retryAfter(): CurrentTask["retryAfter"] {
+    return (response) => void passOnWait(response, this.#channel);
   }
 
   get skipRule(): SkipRule | undefined {
