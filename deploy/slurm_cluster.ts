@@ -13,7 +13,7 @@ import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { Cluster } from "./cluster.ts";
 import { ClusterLifecycle } from "../launcher/cluster_lifecycle.ts";
 import { quietness } from "../launcher/silence_logs.ts";
-import { SLURM_PROGRAMS, SlurmCommands } from "../launcher/slurm/commands.ts";
+import { SHELL, SlurmCommands } from "../launcher/slurm/commands.ts";
 import { describeLog, logPath } from "../launcher/slurm/job_log.ts";
 import { JobQueue } from "../launcher/slurm/job_queue.ts";
 import { directivesOf, jobScript } from "../launcher/slurm/job_script.ts";
@@ -64,7 +64,7 @@ export class SlurmCluster extends Cluster {
     needsDeno("SlurmCluster.start");
     const request = await jobRequestOf(options);
     // With a list of programs, Deno would keep `LD_LIBRARY_PATH` from the jobs, and restrict `--allow-write`.
-    for (const program of SLURM_PROGRAMS) checkMayRun(program, "--allow-run");
+    checkMayRun(SHELL, "--allow-run");
     const config = clusterConfig(configOf(options.config));
     // Loaded lazily, as the scheduler is, because most programs that import this package need neither.
     const tokens = await (await import("../launcher/slurm/job_tokens.ts")).JobTokens.make();
@@ -79,7 +79,10 @@ export class SlurmCluster extends Cluster {
         clock: systemClock,
         maxPending: options.maxPending ?? 5,
         walltimeMs: request.minutes * 60_000,
-        logOf: (id) => describeLog(logPath(request.logDirectory, id)),
+        logOf: async (id) =>
+          request.isLogKnown
+            ? await describeLog(logPath(request.logDirectory, id))
+            : "Its log is where the directives --output and --error, or Slurm's defaults, put it",
       }),
     );
     const worker: StartWorker = (scheduler, { name, signal }) => {
@@ -115,6 +118,7 @@ export class SlurmCluster extends Cluster {
       owned,
       isNameAsked: true,
       onJobRegistered: (name) => jobs.onRegistered(name),
+      onWorkerMissing: () => jobs.pollSoon(),
       servesDashboard: options.dashboard === true,
     }, options);
     return new SlurmCluster(lifecycle, shown);

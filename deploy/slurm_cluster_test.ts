@@ -2,6 +2,7 @@
 
 import { assertRejects, assertStringIncludes } from "@std/assert";
 import { SlurmCluster } from "../mod.ts";
+import { Folder } from "../tests/support/files/files.ts";
 import { programCommand, runToEnd } from "../tests/support/processes.ts";
 
 Deno.test("SlurmCluster.start refuses a request that is incomplete, ambiguous or would break the script", async () => {
@@ -16,7 +17,8 @@ Deno.test("SlurmCluster.start refuses a request that is incomplete, ambiguous or
     [{ queue: "batch\necho" }, "without control characters"],
     [{ directives: ["--comment=a\necho"] }, "a long option of sbatch"],
     [{ directives: ["-C fast"] }, '"--gres=gpu:1"'],
-    [{ directives: ["--time=5"] }, 'use the option "walltime"'],
+    [{ directives: ["--wait"] }, "could not keep track"],
+    [{ omitDirectives: ["cpus"] }, '"--cpus-per-task"'],
     [{ directives: ["--array=1-9"] }, "each job runs one worker"],
     [{ logDirectory: "no/such/folder" }, "must be an existing folder"],
     [{ workerOptions: { lifetime: "1h" } }, 'no option "lifetime"'],
@@ -30,11 +32,13 @@ Deno.test("SlurmCluster.start refuses a request that is incomplete, ambiguous or
 Deno.test("SlurmCluster.start names the missing permission, or the missing command", async () => {
   const program = `import { SlurmCluster } from "${import.meta.resolve("../mod.ts")}";
     await SlurmCluster.start({ cores: 1, walltime: "1h" }).catch((error) => console.log(error.code, error.message));`;
+  using folder = new Folder();
+  Deno.symlinkSync("/bin/bash", `${folder.path}/bash`);
   const run = async (flag: string) =>
-    (await runToEnd({ command: programCommand(program, flag), env: { PATH: "" } })).stdout;
+    (await runToEnd({ command: programCommand(program, flag), env: { PATH: folder.path } })).stdout;
   assertStringIncludes(
     await run("-R"),
-    'PERMISSION Cannot start "sbatch": add --allow-run\n',
+    'PERMISSION Cannot start "bash": add --allow-run\n',
   );
   assertStringIncludes(await run("-A"), "SLURM Cannot run sbatch; is this a login node of Slurm?");
 });

@@ -102,7 +102,8 @@ export class ClusterLifecycle {
     }
     const { clock } = lifecycle.#platform;
     const managed = () => lifecycle.#managed.values();
-    void endLostWorkers({ clock, control: lifecycle.#control, managed }, lostMs, lifecycle.#closed.signal);
+    const watched = { clock, control: lifecycle.#control, managed, onMissing: plan.onWorkerMissing };
+    void endLostWorkers(watched, lostMs, lifecycle.#closed.signal);
     return lifecycle;
   }
 

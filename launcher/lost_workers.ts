@@ -34,6 +34,8 @@ export interface WatchedCluster {
       "name" | "isStarting" | "isLeaving" | "isRestarting" | "isFoundByName" | "noteListed" | "close"
     >
   >;
+  /** Called when a worker is first found missing. */
+  readonly onMissing?: (() => void) | undefined;
 }
 
 /**
@@ -47,7 +49,7 @@ export function lostWorkerTimeout(config: Config): number {
 
 /** Polls the scheduler and closes lost workers until `signal` is aborted. Never rejects. */
 export async function endLostWorkers(
-  { clock, control, managed }: WatchedCluster,
+  { clock, control, managed, onMissing }: WatchedCluster,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<void> {
@@ -68,6 +70,7 @@ export async function endLostWorkers(
       for (const worker of running) {
         worker.noteListed(known.get(worker.name)?.address);
         if (known.has(worker.name)) continue;
+        if (!before.has(worker.name)) onMissing?.();
         const since = before.get(worker.name) ?? now;
         missing.set(worker.name, since);
         if (now - since < timeoutMs) continue;

@@ -43,12 +43,14 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
       new Map(names.map((name) => [name, { address: "tcp://w:1" as Address, status: "running" as const }])),
     );
   };
+  const noticed: number[] = [];
   await endLostWorkers(
-    { clock, control: { workers }, managed: () => managed },
+    { clock, control: { workers }, managed: () => managed, onMissing: () => noticed.push(now) },
     lostWorkerTimeout(new Config()),
     end.signal,
   );
   assertEquals(ended, ["lost at 20000"]);
+  assertEquals(noticed.filter((at) => at <= 20_000), [5000, 5000]);
   now = 0;
   end = new AbortController();
   const never = new Config().with({ "distributed.deploy.lost-worker-timeout": null });

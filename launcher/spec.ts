@@ -82,6 +82,8 @@ export interface ClusterPlan {
    * time limit. Called when one has registered; returns the time, on the cluster's clock, when it is killed.
    */
   readonly onJobRegistered?: (name: string) => Promise<number>;
+  /** Called a few seconds after the scheduler has stopped listing a worker that should be running. */
+  readonly onWorkerMissing?: () => void;
   /** Whether this program serves the dashboard to browsers that have no certificate. Default: false. */
   readonly servesDashboard?: boolean;
   /** Clock, ids and network. Default: the real ones. */

@@ -6,11 +6,43 @@ import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
 import { spawnCommand } from "../../runtime/processes/deno_command.ts";
 
-/** The programs that a cluster runs. */
-export const SLURM_PROGRAMS = ["sbatch", "squeue", "scancel"] as const;
+/** The program through which Slurm's commands run. */
+export const SHELL = "bash";
+
+/**
+ * The variables that Slurm's commands don't get; `*` stands for any ending. Other `SBATCH_*` variables stay,
+ * because sites set defaults such as the account with them.
+ */
+const REMOVED_VARIABLES = [
+  // These filter the jobs, or make `scancel` ask questions.
+  ["SQUEUE_*", "SCANCEL_*"],
+  // These change where a job or its log goes, how many jobs there are, or how `sbatch` answers.
+  [
+    "SBATCH_CLUSTERS",
+    "SLURM_CLUSTERS",
+    "SBATCH_ERROR",
+    "SBATCH_ARRAY_INX",
+    "SBATCH_WAIT",
+    "SLURM_EXIT_ERROR",
+  ],
+  // If this program runs in a job, a worker would take these for the size of its own.
+  ["SLURM_MEM_PER_*", "SLURM_CPUS_PER_TASK"],
+].flat();
+
+/** Runs its arguments without those variables. Deno can't remove one unless it may read all (`--allow-env`). */
+const RUN_SCRIPT = `unset ${REMOVED_VARIABLES.join(" ").replace(/(\w+)\*/g, '"$${!$1@}"')}; exec "$@"`;
+/** The exit code of a shell that does not find a command. */
+const NOT_FOUND = 127;
 
 /** Milliseconds after which a command counts as hung. `sbatch` retries a busy controller for two minutes. */
 const COMMAND_MS = 150_000;
+
+/** A submitted job. Each cluster counts its own ids. */
+export interface JobId {
+  readonly id: string;
+  /** The cluster that `sbatch` has named; undefined for the local one. */
+  readonly cluster: string | undefined;
+}
 
 /** A job, as `squeue` lists it. */
 export interface ListedJob {
@@ -25,11 +57,11 @@ export interface ListedJob {
 /** Slurm's commands. Each throws a `DistributedError` with the code `"SLURM"` if it fails. */
 export interface Slurm {
   /** Submits a script, and returns the job's id. It can't be aborted, because the id would be lost. */
-  submit(script: string): Promise<string>;
-  /** Returns this user's jobs by id, including those that ended in the last minutes. */
-  list(signal: AbortSignal): Promise<ReadonlyMap<string, ListedJob>>;
-  /** Cancels jobs. Those that have ended are ignored. */
-  cancel(ids: readonly string[]): Promise<void>;
+  submit(script: string): Promise<JobId>;
+  /** Returns this user's jobs on a cluster by id, including those that ended in the last minutes. */
+  list(cluster: string | undefined, signal: AbortSignal): Promise<ReadonlyMap<string, ListedJob>>;
+  /** Cancels jobs of a cluster. Those that have ended are ignored. */
+  cancel(cluster: string | undefined, ids: readonly string[]): Promise<void>;
 }
 
 /** The Slurm whose commands are in the `PATH`. Scripts go through stdin, so they need no file. */
@@ -51,30 +83,32 @@ export class SlurmCommands implements Slurm {
     await this.#run("sbatch", ["--test-only", ...this.#directives], { input: script, signal });
   }
 
-  async submit(script: string): Promise<string> {
+  async submit(script: string): Promise<JobId> {
     const output = await this.#run("sbatch", ["--parsable", ...this.#directives], { input: script });
-    const [, id] = /^(\d+)(?:;.*)?$/m.exec(output) ?? []; // a site's wrapper may print more lines
+    const [, id, cluster] = /^(\d+)(?:;(.+))?$/m.exec(output) ?? []; // a site's wrapper may print more lines
     if (id === undefined) throw slurmError(`sbatch printed no job id: ${output}`);
-    return id;
+    return { id, cluster };
   }
 
-  async list(signal: AbortSignal): Promise<ReadonlyMap<string, ListedJob>> {
+  async list(cluster: string | undefined, signal: AbortSignal): Promise<ReadonlyMap<string, ListedJob>> {
     // Not `--jobs`, which fails for one job that Slurm has forgotten. `--all` includes hidden partitions.
     const args = ["--me", "--all", "--states=all", "--noheader", "--format=%i|%T|%L|%r"];
-    const rows = (await this.#run("squeue", args, { signal })).matchAll(/^(\d+)\|(\w+)\|([^|]*)\|(.*)$/gm);
+    const rows = (await this.#run("squeue", [...clusterArguments(cluster), ...args], { signal })).matchAll(
+      /^(\d+)\|(\w+)\|([^|]*)\|(.*)$/gm,
+    );
     return new Map(rows.map(([, id = "", state = "", left = "", reason = ""]) => [
       id,
       { state, leftMs: left === "UNLIMITED" ? Infinity : slurmTimeMs(left), reason },
     ]));
   }
 
-  async cancel(ids: readonly string[]): Promise<void> {
-    await this.#run("scancel", ids, {});
+  async cancel(cluster: string | undefined, ids: readonly string[]): Promise<void> {
+    await this.#run("scancel", [...clusterArguments(cluster), ...ids], {});
   }
 
   /** Runs a command, and returns its stdout. */
   async #run(
-    program: typeof SLURM_PROGRAMS[number],
+    program: "sbatch" | "squeue" | "scancel",
     args: readonly string[],
     { input = "", signal }: { readonly input?: string; readonly signal?: AbortSignal },
   ): Promise<string> {
@@ -85,18 +119,29 @@ export class SlurmCommands implements Slurm {
     try {
       const pipes = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;
       const stop = deadline.signal && { signal: deadline.signal };
-      child = spawnCommand(program, { args: [...args], ...pipes, ...stop });
+      child = spawnCommand(SHELL, {
+        args: ["--norc", "-c", RUN_SCRIPT, SHELL, program, ...args],
+        ...pipes,
+        ...stop,
+      });
     } catch (cause) {
-      const text = `Cannot run ${program}; is this a login node of Slurm? ${messageOf(cause)}`;
-      throw slurmError(text, { cause });
+      throw slurmError(`Cannot start ${SHELL} to run ${program}: ${messageOf(cause)}`, { cause });
     }
     new Blob([input]).stream().pipeTo(child.stdin).catch(() => {}); // it has exited, and its code says why
     // Killing a site's wrapper does not close the pipes, if the real command still has them.
     const { code, stdout, stderr } = await orAborted(child.output(), deadline.signal);
     const decoder = new TextDecoder();
+    if (code === NOT_FOUND) {
+      throw slurmError(`Cannot run ${program}; is this a login node of Slurm? ${decoder.decode(stderr)}`);
+    }
     if (code !== 0) throw slurmError(`${program} failed with exit code ${code}:\n${decoder.decode(stderr)}`);
     return decoder.decode(stdout);
   }
+}
+
+/** Returns the arguments with which `squeue` and `scancel` address a cluster. */
+export function clusterArguments(cluster: string | undefined): string[] {
+  return cluster === undefined ? [] : [`--clusters=${cluster}`];
 }
 
 /** Parses a duration as Slurm prints it, `[[DAYS-]HOURS:]MINUTES:SECONDS`; undefined for other text. */

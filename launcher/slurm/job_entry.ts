@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 /** The part of the job's memory that is left to the nanny. */
 const NANNY_MIB = 128;
 
-/** Returns the worker's memory limit. A job also inherits the variables of a job that submits it. */
+/** Returns the worker's memory limit, from the smallest of the requested and the granted sizes. */
 function memoryLimit(args: readonly string[]): number | "auto" {
   const jobMib = Math.min(...args.map(Number).filter((mib) => mib > 0));
   return jobMib === Infinity ? "auto" : Math.max(jobMib - NANNY_MIB, jobMib / 2) * MIB;

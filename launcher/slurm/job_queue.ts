@@ -5,12 +5,15 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { ClusterWorker } from "../spec.ts";
-import { type ListedJob, type Slurm, slurmError } from "./commands.ts";
+import { clusterArguments, type JobId, type ListedJob, type Slurm, slurmError } from "./commands.ts";
 
 const logger = getLogger("distributed.deploy");
 
-/** Milliseconds between polls. The pause doubles while nothing changes, to spare Slurm's controller. */
-const POLL_MS = { first: 1000, last: 10_000 };
+/**
+ * Milliseconds between polls. The pause doubles while nothing changes, to spare Slurm's controller. It stays
+ * below the five minutes for which Slurm lists a job that has ended (`MinJobAge`).
+ */
+const POLL_MS = { first: 1000, last: 120_000 };
 /** Number of consecutive failed jobs after which submission pauses. */
 const FAILURES_MAX = 3;
 /** Milliseconds of that pause. It doubles until a worker registers. */
@@ -33,12 +36,13 @@ export interface JobQueueOptions {
   readonly logOf: (id: string) => Promise<string>;
 }
 
-interface Job {
-  readonly id: string;
+interface Job extends JobId {
   /** The name of its worker. */
   readonly name: string;
   readonly end: PromiseWithResolvers<void>;
   hasRegistered: boolean;
+  /** Its state at the last poll. */
+  state: string;
   /** When it reaches its time limit, if a poll has found it running. */
   endsAt: number | undefined;
 }
@@ -50,8 +54,8 @@ export class JobQueue implements AsyncDisposable {
   readonly #jobs = new Map<string, Job>();
   /** The starts that wait for their turn, in order. The first one stays here while it runs `sbatch`. */
   readonly #turns = new Set<PromiseWithResolvers<void>>();
-  /** Ids of the jobs that still have to be cancelled. */
-  readonly #unwanted = new Set<string>();
+  /** The jobs that still have to be cancelled. */
+  readonly #unwanted = new Set<Job>();
   #nextCancel: Promise<void> | undefined;
   #failures = 0;
   #pauseMs = PAUSE_MS.first;
@@ -60,7 +64,8 @@ export class JobQueue implements AsyncDisposable {
   #pollMs = POLL_MS.first;
   /** Resolves when a poll that has not yet begun has ended. */
   #nextPoll = Promise.withResolvers<void>();
-  #isListingBroken = false;
+  /** The clusters whose last `squeue` has failed. */
+  readonly #unlisted = new Set<string | undefined>();
   readonly #knownReasons = new Set(USUAL_REASONS);
   readonly #closed = new AbortController();
   readonly #watching: Promise<void>;
@@ -84,15 +89,16 @@ export class JobQueue implements AsyncDisposable {
     try {
       this.#advance();
       await orAborted(turn.promise, signal);
-      const id = await script().then((text) => this.#options.slurm.submit(text)).catch((error) => {
+      const submitted = await script().then((text) => this.#options.slurm.submit(text)).catch((error) => {
         this.#onFailure();
         throw error;
       });
-      logger.info(`Submitted Slurm job ${id} for worker "${name}"`);
-      const job: Job = { id, name, end: Promise.withResolvers(), hasRegistered: false, endsAt: undefined };
+      const end = Promise.withResolvers<void>();
+      const job: Job = { ...submitted, name, end, hasRegistered: false, state: "PENDING", endsAt: undefined };
+      logger.info(`Submitted ${titleOf(job)} for worker "${name}"`);
       job.end.promise.catch(() => {}); // nobody awaits it if the start is aborted
       this.#jobs.set(name, job);
-      this.#pollMs = POLL_MS.first;
+      this.pollSoon();
       return { finished: job.end.promise, close: () => this.#cancel(job) };
     } finally {
       this.#turns.delete(turn);
@@ -109,9 +115,14 @@ export class JobQueue implements AsyncDisposable {
     this.#failures = 0;
     this.#pauseMs = PAUSE_MS.first;
     this.#advance();
-    this.#pollMs = POLL_MS.first;
+    this.pollSoon();
     await this.#nextPoll.promise;
     return job.endsAt ?? estimate;
+  }
+
+  /** Returns to the shortest pause between polls, because a job has changed or is about to. */
+  pollSoon(): void {
+    this.#pollMs = POLL_MS.first;
   }
 
   /** Stops polling. */
@@ -146,22 +157,26 @@ export class JobQueue implements AsyncDisposable {
 
   async #cancel(job: Job): Promise<void> {
     if (!this.#jobs.delete(job.name)) return;
-    this.#unwanted.add(job.id);
+    this.#unwanted.add(job);
     await this.#cancelUnwanted();
+    if (this.#unwanted.has(job)) this.pollSoon();
     job.end.resolve();
     this.#advance();
   }
 
-  /** Runs one `scancel` for all calls of this event-loop tick. Never rejects: the next poll retries. */
+  /** Runs one `scancel` per cluster for all calls of this tick. Never rejects: the next poll retries. */
   #cancelUnwanted(): Promise<void> {
     return this.#nextCancel ??= this.#options.clock.sleep(0).then(async () => {
       this.#nextCancel = undefined;
-      const ids = [...this.#unwanted];
-      try {
-        if (ids.length > 0) await this.#options.slurm.cancel(ids);
-        for (const id of ids) this.#unwanted.delete(id);
-      } catch (error) {
-        logger.warning(`Cannot cancel Slurm jobs; run "scancel ${ids.join(" ")}". ${messageOf(error)}`);
+      for (const [cluster, jobs] of Map.groupBy(this.#unwanted, ({ cluster }) => cluster)) {
+        const ids = jobs.map(({ id }) => id);
+        try {
+          await this.#options.slurm.cancel(cluster, ids);
+          for (const job of jobs) this.#unwanted.delete(job);
+        } catch (error) {
+          const command = ["scancel", ...clusterArguments(cluster), ...ids].join(" ");
+          logger.warning(`Cannot cancel Slurm jobs; run "${command}". ${messageOf(error)}`);
+        }
       }
     });
   }
@@ -169,39 +184,43 @@ export class JobQueue implements AsyncDisposable {
   async #watch(): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
-      // Sleep in steps, because a submission or a registration shortens the pause.
+      // Sleep in steps, because `pollSoon` shortens the pause.
       for (let sleptMs = 0; sleptMs < this.#pollMs; sleptMs += POLL_MS.first) {
         await clock.sleep(POLL_MS.first, this.#closed.signal);
       }
       this.#pollMs = Math.min(2 * this.#pollMs, POLL_MS.last);
       const polled = this.#nextPoll;
       this.#nextPoll = Promise.withResolvers();
-      if (this.#jobs.size > 0) await this.#poll();
+      // Grouped first, because a list may lack a job that is submitted while `squeue` runs.
+      for (const [cluster, jobs] of Map.groupBy(this.#jobs.values(), ({ cluster }) => cluster)) {
+        await this.#poll(cluster, jobs);
+      }
       polled.resolve();
       if (this.#unwanted.size > 0) await this.#cancelUnwanted();
     }
   }
 
-  async #poll(): Promise<void> {
+  async #poll(cluster: string | undefined, jobs: readonly Job[]): Promise<void> {
     const { slurm, clock } = this.#options;
-    const jobs = [...this.#jobs.values()]; // the list may lack a job that is submitted while `squeue` runs
     const now = clock.now();
     let listing: ReadonlyMap<string, ListedJob>;
     try {
-      listing = await slurm.list(this.#closed.signal);
+      listing = await slurm.list(cluster, this.#closed.signal);
     } catch (error) {
-      if (this.#isListingBroken || this.#closed.signal.aborted) return;
-      this.#isListingBroken = true;
+      if (this.#unlisted.has(cluster) || this.#closed.signal.aborted) return;
+      this.#unlisted.add(cluster);
       return logger.warning(`Cannot check the Slurm jobs, and will try again: ${messageOf(error)}`);
     }
-    this.#isListingBroken = false;
+    this.#unlisted.delete(cluster);
     for (const job of jobs) {
       const listed = listing.get(job.id);
+      if (listed?.state !== job.state) this.pollSoon();
+      job.state = listed?.state ?? job.state;
       if (listed === undefined || ENDED.test(listed.state)) await this.#onEnd(job, listed);
       else if (listed.state === "RUNNING" && listed.leftMs !== undefined) job.endsAt = now + listed.leftMs;
       else if (listed.state === "PENDING" && !this.#knownReasons.has(listed.reason)) {
         this.#knownReasons.add(listed.reason);
-        logger.warning(`Slurm job ${job.id} waits in the queue, for the reason "${listed.reason}"`);
+        logger.warning(`${titleOf(job)} waits in the queue, for the reason "${listed.reason}"`);
       }
     }
   }
@@ -209,14 +228,18 @@ export class JobQueue implements AsyncDisposable {
   async #onEnd(job: Job, listed: ListedJob | undefined): Promise<void> {
     const log = await this.#options.logOf(job.id);
     if (!this.#jobs.delete(job.name)) return; // the cluster has cancelled it
-    if (listed === undefined) this.#unwanted.add(job.id); // in case it is only hidden
+    if (listed === undefined) this.#unwanted.add(job); // in case it is only hidden
     if (job.hasRegistered && listed?.state === "COMPLETED") return job.end.resolve();
     const how = listed === undefined
-      ? "is not listed by squeue: Slurm has forgotten it, or a SQUEUE_* variable hides it"
+      ? "is not listed by squeue: Slurm has forgotten it, or hides it"
       : `ended with the state ${listed.state}${listed.reason === "None" ? "" : ` (${listed.reason})`}`;
     const when = job.hasRegistered ? "" : `Worker "${job.name}" has not registered. `;
-    job.end.reject(slurmError(`Slurm job ${job.id} ${how}. ${when}${log}`));
+    job.end.reject(slurmError(`${titleOf(job)} ${how}. ${when}${log}`));
     if (!job.hasRegistered) this.#onFailure();
     this.#advance();
   }
+}
+
+function titleOf({ id, cluster }: JobId): string {
+  return `Slurm job ${id}${cluster === undefined ? "" : ` on ${cluster}`}`;
 }

@@ -3,27 +3,51 @@
 import { assert, assertAlmostEquals, assertEquals, assertRejects } from "@std/assert";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { SkippingClock } from "../../tests/support/skipping_clock.ts";
-import { type ListedJob, type Slurm, slurmTimeMs } from "./commands.ts";
+import type { ClusterWorker } from "../spec.ts";
+import { clusterArguments, type ListedJob, type Slurm, slurmTimeMs } from "./commands.ts";
 import { JobQueue } from "./job_queue.ts";
 
 class FakeSlurm implements Slurm {
-  readonly jobs = new Map<string, ListedJob>();
+  /** The jobs of each cluster. */
+  readonly clusters = new Map<string | undefined, Map<string, ListedJob>>();
   readonly broken = new Set<string>();
   readonly cancelled: string[][] = [];
+  /** Where the next job goes. */
+  cluster: string | undefined;
   submissions = 0;
-  submit = () => this.#answer("sbatch", ++this.submissions, (id) => this.set(String(id), "PENDING"));
-  list = () => this.#answer("squeue", this.jobs, (jobs) => new Map(jobs));
-  cancel = (ids: readonly string[]) => this.#answer("scancel", ids, () => void this.cancelled.push([...ids]));
+  polls = 0;
 
-  set(id: string, state: string, leftMs?: number): string {
-    this.jobs.set(id, { state, leftMs, reason: "None" });
-    return id;
+  submit() {
+    const [id, cluster] = [String(++this.submissions), this.cluster];
+    return this.#answer(
+      "sbatch",
+      undefined,
+      () => (this.set(id, "PENDING", undefined, cluster), { id, cluster }),
+    );
   }
 
-  #answer<In, Out>(program: string, input: In, act: (input: In) => Out): Promise<Out> {
-    return this.broken.has(program)
+  list(cluster: string | undefined) {
+    this.polls++;
+    return this.#answer("squeue", cluster, () => new Map(this.clusters.get(cluster)));
+  }
+
+  cancel(cluster: string | undefined, ids: readonly string[]) {
+    return this.#answer(
+      "scancel",
+      cluster,
+      () => void this.cancelled.push([...clusterArguments(cluster), ...ids]),
+    );
+  }
+
+  set(id: string, state: string, leftMs?: number, cluster?: string): void {
+    const jobs = this.clusters.get(cluster) ?? new Map();
+    this.clusters.set(cluster, jobs.set(id, { state, leftMs, reason: "None" }));
+  }
+
+  #answer<Out>(program: string, cluster: string | undefined, act: () => Out): Promise<Out> {
+    return this.broken.has(`${program} ${cluster ?? ""}`.trim())
       ? Promise.reject(new Error(`${program} failed`))
-      : Promise.resolve(act(input));
+      : Promise.resolve(act());
   }
 }
 
@@ -79,7 +103,7 @@ Deno.test("JobQueue takes the time limit from squeue, and keeps its jobs while s
 
   slurm.broken.clear();
   slurm.set("1", "NODE_FAIL");
-  await test.pass(11);
+  await test.pass(121);
   await assertRejects(() => a.finished, Error, "Slurm job 1 ended with the state NODE_FAIL. log 1");
 });
 
@@ -120,11 +144,56 @@ Deno.test("JobQueue cancels jobs with one scancel, repeats it after a failure, a
   await test.pass(11);
   assertEquals(slurm.cancelled, [["1", "2"]]);
 
-  slurm.jobs.delete("3");
-  await test.pass(11);
+  slurm.clusters.get(undefined)?.delete("3");
+  await test.pass(20);
   await assertRejects(() => hidden.finished, Error, "Slurm job 3 is not listed by squeue");
   await test.pass(1);
   assertEquals(slurm.cancelled, [["1", "2"], ["3"]]);
+});
+
+Deno.test("JobQueue polls less often while nothing changes, and at once when something does", async () => {
+  await using test = fixture();
+  const { slurm, queue } = test;
+  const pollsIn = async (seconds: number) => {
+    const before = slurm.polls;
+    await test.pass(seconds);
+    return slurm.polls - before;
+  };
+  const job = await test.submit("a");
+  await test.pass(130);
+  assertAlmostEquals(await pollsIn(360), 3, 1);
+
+  slurm.set("1", "RUNNING", 600_000);
+  while (await pollsIn(1) === 0);
+  assert(await pollsIn(20) >= 3);
+
+  await test.pass(130);
+  while (await pollsIn(1) === 0);
+  slurm.set("1", "OUT_OF_MEMORY");
+  queue.pollSoon();
+  assertEquals(await pollsIn(3), 1);
+  await assertRejects(() => job.finished, Error, "OUT_OF_MEMORY");
+});
+
+Deno.test("JobQueue keeps equal ids of different clusters apart", async () => {
+  await using test = fixture();
+  const { slurm } = test;
+  const jobs = [];
+  for (const cluster of [undefined, "far", "down"]) {
+    [slurm.cluster, slurm.submissions] = [cluster, 0];
+    jobs.push(await test.submit(String(cluster)));
+  }
+  const [near, far, down] = jobs as [ClusterWorker, ClusterWorker, ClusterWorker];
+  slurm.broken.add("squeue down").add("scancel down");
+  slurm.set("1", "FAILED", undefined, "far");
+  await test.pass(3);
+  await assertRejects(() => far.finished, Error, "Slurm job 1 on far ended with the state FAILED");
+  assertEquals(await Promise.race([near.finished, down.finished, "waiting"]), "waiting");
+  await Promise.all([down.close(), near.close()]);
+  await test.log.line(/run "scancel --clusters=down 1"/);
+  slurm.broken.clear();
+  await test.pass(11);
+  assertEquals(slurm.cancelled, [["1"], ["--clusters=down", "1"]]);
 });
 
 Deno.test("slurmTimeMs reads the durations that squeue prints", () => {

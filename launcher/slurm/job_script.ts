@@ -5,31 +5,35 @@ import { packageModule } from "../../runtime/modules/package_files.ts";
 import { shellCommand } from "../ssh.ts";
 import type {} from "./job_entry.ts"; // for `deno cache`: see `runtime/modules/package_files.ts`
 import { logPath } from "./job_log.ts";
-import type { JobRequest } from "./options.ts";
+import type { JobRequest, OwnDirective } from "./options.ts";
 
 /** Returns the options of `sbatch` for a request, without quotes. */
 export function directivesOf(request: JobRequest): string[] {
-  const { cores, memoryMib, queue, account } = request;
-  return [
-    "--job-name=dask-worker",
-    "--nodes=1",
-    "--ntasks=1",
-    `--cpus-per-task=${cores}`,
-    `--time=${request.minutes}`,
-    ...memoryMib === undefined ? [] : [`--mem=${memoryMib}M`],
-    ...queue === undefined ? [] : [`--partition=${queue}`],
-    ...account === undefined ? [] : [`--account=${account}`],
-    `--output=${logPath(request.logDirectory.replaceAll("%", "%%"), "%j")}`,
-    "--no-requeue", // the cluster replaces a job itself, under a new name
-    ...request.directives,
-  ];
+  const values: Record<OwnDirective, string | number | true | undefined> = {
+    "--job-name": "dask-worker",
+    "--nodes": 1,
+    "--ntasks": 1,
+    "--cpus-per-task": request.cores,
+    "--time": request.minutes,
+    "--mem": request.memoryMib && `${request.memoryMib}M`,
+    "--partition": request.queue,
+    "--account": request.account,
+    "--output": logPath(request.logDirectory.replaceAll("%", "%%"), "%j"),
+    "--no-requeue": true, // the cluster replaces a job itself, under a new name
+  };
+  const own = Object.entries(values)
+    .filter(([name, value]) => value !== undefined && !request.omitted.has(name))
+    .map(([name, value]) => value === true ? name : `${name}=${value}`);
+  return [...own, ...request.directives];
 }
 
 /** Returns the script. `taskLine` is the comment with the worker's instructions. */
 export function jobScript(request: JobRequest, taskLine: string): string {
-  const { cores, memoryMib, deno, flags } = request;
+  const { memoryMib = 0, deno, flags } = request;
   const module = packageModule("launcher/slurm/job_entry.ts", request.packageUrl);
-  const memory = memoryMib ?? `"\${SLURM_MEM_PER_NODE:-0}" "$((\${SLURM_MEM_PER_CPU:-0} * ${cores}))"`;
+  // Directives may have changed the request, so the worker also gets what Slurm has granted.
+  const cpus = "${SLURM_CPUS_PER_TASK:-${SLURM_CPUS_ON_NODE:-1}}";
+  const memory = `${memoryMib} "\${SLURM_MEM_PER_NODE:-0}" "$((\${SLURM_MEM_PER_CPU:-0} * ${cpus}))"`;
   return [
     "#!/bin/bash",
     ...directivesOf(request).map((directive) => `#SBATCH ${quoted(directive)}`),

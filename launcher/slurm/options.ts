@@ -8,6 +8,7 @@ import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import {
   BOOLEAN,
   listOf,
+  oneOf,
   RECORD,
   text,
   TIMEOUT,
@@ -47,8 +48,16 @@ export interface SlurmClusterOptions extends WaitOptions {
   queue?: string;
   /** The account that is charged. Default: Slurm's. */
   account?: string;
-  /** Further options of `sbatch`, each as `"--name"` or `"--name=value"` without quotes. Default: none. */
+  /**
+   * Options of `sbatch`, each as `"--name"` or `"--name=value"` without quotes. One such as `"--mem=0"`
+   * replaces the cluster's own of that name. Default: none.
+   */
   directives?: readonly string[];
+  /**
+   * Names of the cluster's own directives that are left out, such as `"--cpus-per-task"`; `jobScript()` shows
+   * them all. `cores` and `memory` still size the worker. Default: none.
+   */
+  omitDirectives?: readonly string[];
   /** Lines of Bash that each job runs before its worker, such as `"module load gdal"`. Default: none. */
   prologue?: readonly string[];
   /** An existing folder for the jobs' logs, which the nodes share. Default: the current directory. */
@@ -94,6 +103,10 @@ export interface JobRequest {
   readonly queue: string | undefined;
   readonly account: string | undefined;
   readonly directives: readonly string[];
+  /** The names of the cluster's own directives that are left out or replaced. */
+  readonly omitted: ReadonlySet<string>;
+  /** Whether the jobs' logs are in `logDirectory`. */
+  readonly isLogKnown: boolean;
   readonly prologue: readonly string[];
   /** An absolute path. */
   readonly logDirectory: string;
@@ -102,6 +115,29 @@ export interface JobRequest {
   /** URL of this package on the nodes, ending with a slash. */
   readonly packageUrl: string;
 }
+
+const OWN_DIRECTIVES = [
+  "--job-name",
+  "--nodes",
+  "--ntasks",
+  "--cpus-per-task",
+  "--time",
+  "--mem",
+  "--partition",
+  "--account",
+  "--output",
+  "--no-requeue",
+] as const;
+
+/** The name of a directive that the cluster writes itself. */
+export type OwnDirective = typeof OWN_DIRECTIVES[number];
+
+/** The directives that replace one of another name. */
+const ALTERNATIVES: Readonly<Record<string, OwnDirective>> = {
+  "--mem-per-cpu": "--mem",
+  "--mem-per-gpu": "--mem",
+  "--requeue": "--no-requeue",
+};
 
 const WHAT = "SlurmCluster.start";
 const MINUTE_MS = 60_000;
@@ -151,6 +187,7 @@ const SLURM_CLUSTER_OPTIONS: Validators<SlurmClusterOptions> = {
   queue: LINE,
   account: LINE,
   directives: listOf("directives", DIRECTIVE, 0, 100),
+  omitDirectives: listOf("names of directives", oneOf(...OWN_DIRECTIVES), 0, 100),
   prologue: listOf("lines", text(0, 100_000), 0, 1000),
   logDirectory: LOG_DIRECTORY,
   maxPending: whole(1),
@@ -164,14 +201,10 @@ const SLURM_CLUSTER_OPTIONS: Validators<SlurmClusterOptions> = {
 
 const { name: _n, lifetime: _l, lifetimeStagger: _s, ...JOB_WORKER_OPTIONS } = REMOTE_WORKER_OPTIONS;
 
-/** The directives that the cluster depends on, with the advice for each. */
-const RESERVED: readonly (readonly [names: RegExp, advice: string])[] = [
-  [/^cpus-per-task$/, 'use the option "cores"'],
-  [/^time$/, 'use the option "walltime"'],
-  [/^mem$/, 'use the option "memory"'],
-  [/^(?:output|error)$/, 'use the option "logDirectory"'],
-  [/^(?:nodes|ntasks|array)$/, "each job runs one worker, so use scale or adapt to get more"],
-  [/^(?:clusters?|quiet|requeue|test-only|wait|wrap)$/, "the cluster could not keep track of its jobs"],
+/** The directives with which no cluster can work, with the reason for each. */
+const REFUSED: readonly (readonly [names: RegExp, reason: string])[] = [
+  [/^--array$/, "each job runs one worker, so use scale or adapt to get more"],
+  [/^--(?:quiet|test-only|wait|wrap)$/, "the cluster could not keep track of its jobs"],
 ];
 
 /**
@@ -187,11 +220,15 @@ export async function jobRequestOf(options: SlurmClusterOptions): Promise<JobReq
   checkOptions(`schedulerOptions of ${WHAT}`, options.schedulerOptions, REMOTE_SCHEDULER_OPTIONS);
   checkOptions(`workerOptions of ${WHAT}`, options.workerOptions, JOB_WORKER_OPTIONS);
   const { cores, memory, queue, account, directives = [], prologue = [] } = options;
-  for (const directive of directives) {
-    const [name = ""] = directive.slice(2).split("=", 1);
-    const [, advice] = RESERVED.find(([names]) => names.test(name)) ?? [];
-    if (advice !== undefined) throw wrongArgument(`${WHAT} refuses the directive --${name}: ${advice}`);
+  const names = directives.map((directive) => directive.replace(/=.*/s, ""));
+  for (const name of names) {
+    const [, reason] = REFUSED.find(([refused]) => refused.test(name)) ?? [];
+    if (reason !== undefined) throw wrongArgument(`${WHAT} refuses the directive ${name}: ${reason}`);
   }
+  const omitted = new Set([
+    ...options.omitDirectives ?? [],
+    ...names.map((name) => ALTERNATIVES[name] ?? name),
+  ]);
   return {
     cores,
     minutes: Math.ceil(walltimeMs(options.walltime) / MINUTE_MS),
@@ -199,6 +236,8 @@ export async function jobRequestOf(options: SlurmClusterOptions): Promise<JobReq
     queue,
     account,
     directives: [...directives],
+    omitted,
+    isLogKnown: !omitted.has("--output") && !names.includes("--error"),
     prologue: [...prologue],
     logDirectory: await logDirectoryOf(options),
     deno: options.remoteDeno ?? (Deno.build.standalone ? "deno" : Deno.execPath()),

@@ -16,7 +16,7 @@ import {
   type SlurmClusterOptions,
   Worker,
 } from "../../mod.ts";
-import { SLURM_PROGRAMS, SlurmCommands } from "../../launcher/slurm/commands.ts";
+import { SlurmCommands } from "../../launcher/slurm/commands.ts";
 import { taskIn } from "../../launcher/slurm/job_task.ts";
 import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -222,6 +222,34 @@ Deno.test("SlurmCluster's options take precedence over SBATCH_* variables", asyn
   assertEquals(await sh("squeue", "--noheader", "--format=%a %l %P"), "mine 30:00 main");
 });
 
+Deno.test("SlurmCluster ignores the size of the submitting job, and variables that redirect its commands", async () => {
+  await using test = await startCluster({ directives: ["--mem-per-cpu=900M"] });
+  using _ = setVariables({
+    SLURM_MEM_PER_NODE: "600",
+    SLURM_CLUSTERS: "absent",
+    SBATCH_ARRAY_INX: "1-3",
+    SQUEUE_PARTITION: "absent",
+    SCANCEL_INTERACTIVE: "true",
+    SCANCEL_NAME: "other",
+  });
+  await test.cluster.scale(1);
+  assertEquals((await workersOf(test.client)).map(([, one]) => one.memoryLimit), [772 * 2 ** 20]);
+  await test.cluster.close();
+});
+
+Deno.test("SlurmCluster leaves out and replaces directives, and sizes the worker by the options", async () => {
+  await using test = await startCluster({
+    cores: 2,
+    memory: "1GiB",
+    directives: ["--mem=0", "--job-name=mine", "--time=20"],
+    omitDirectives: ["--cpus-per-task"],
+  });
+  await test.cluster.scale(1);
+  assertEquals(await sh("squeue", "--noheader", "--format=%j %C %m %l"), "mine 1 0 20:00");
+  const sizes = (await workersOf(test.client)).map(([, one]) => [one.nthreads, one.memoryLimit]);
+  assertEquals(sizes, [[2, 896 * 2 ** 20]]);
+});
+
 Deno.test("SlurmCluster.adapt needs a maximum, from its options or the configuration", async () => {
   await using plain = await startCluster();
   assertThrows(() => plain.cluster.adapt({ minimum: 1 }), TypeError, 'needs a "maximum"');
@@ -231,11 +259,17 @@ Deno.test("SlurmCluster.adapt needs a maximum, from its options or the configura
 
 Deno.test("SlurmCommands gives up on a command that hangs", async () => {
   using folder = new Folder();
-  for (const name of SLURM_PROGRAMS) Deno.chmodSync(folder.file(name, "#!/bin/sh\nexec sleep 600\n"), 0o755);
+  for (const name of ["sbatch", "squeue", "scancel"]) {
+    Deno.chmodSync(folder.file(name, "#!/bin/sh\nexec sleep 600\n"), 0o755);
+  }
   using _ = setVariables({ PATH: `${folder.path}:${Deno.env.get("PATH")}` });
   const clock = new SkippingClock();
   const slurm = new SlurmCommands([], clock);
-  const calls = [slurm.submit(""), slurm.list(new AbortController().signal), slurm.cancel(["1"])];
+  const calls = [
+    slurm.submit(""),
+    slurm.list(undefined, new AbortController().signal),
+    slurm.cancel(undefined, ["1"]),
+  ];
   const failures = calls.map((call) => assertRejects(() => call, Error, "did not answer within 150 s"));
   await clock.skip(150_000);
   await Promise.all(failures);
@@ -278,7 +312,7 @@ Deno.test("The jobs of a killed program end by themselves, while another's succe
     { logDirectory: folder.path, directives: ["--hold"] },
     body,
     "--allow-sys",
-    "--allow-run=sbatch,squeue,scancel",
+    "--allow-run=bash",
   );
   await using killed = new TestProcess({ command });
   const [running = ""] = await untilJobs(1, "pending");
