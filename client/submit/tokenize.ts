@@ -24,12 +24,6 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 const PIECE_BYTES = 256 * 1024;
 
 /**
- * Hashed into the token of a task with inputs. Raise it if a release passes the same result on as another
- * value: caches have results that were computed from the old one, under keys that name only the input's task.
- */
-const INPUTS_VERSION = "2";
-
-/**
  * Returns the token of a pure task.
  *
  * @param permissions The task's permissions as a string, if it has any. Different permissions give a
@@ -41,9 +35,7 @@ export function taskToken(
   references: readonly Reference[],
   permissions = "",
 ): string { // hot: per task
-  const rest = references.length === 0
-    ? permissions
-    : INPUTS_VERSION + JSON.stringify(references) + permissions;
+  const rest = references.length === 0 ? permissions : JSON.stringify(references) + permissions;
   return args instanceof Uint8Array
     ? tokenOf(fn, [args], rest)
     : tokenOf(fn + shapeOf(args), args.frames, rest);

@@ -16,7 +16,7 @@ function token(args: readonly unknown[], references: readonly Reference[] = [], 
 Deno.test("taskToken is the same in every process", () => {
   assertEquals(token([1, "two", { three: [3] }]), "dd2b4881183bd33040cbdc55602b2da8");
   assertEquals(token([new Date(1e12), 2n ** 70n]), "c2fa7ba3a5c5240ff235131e97f23b6a");
-  assertEquals(token([null], [["x" as Key, 0]]), "f0c2510f5c07c4394057e1502b5445ba");
+  assertEquals(token([null], [["x" as Key, 0]]), "61b590921dda27ad09dbf548fb2edb60");
 });
 
 Deno.test("taskToken tells functions, arguments, their order and references apart", () => {

@@ -104,16 +104,6 @@ export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Ar
   return decoded === undefined ? decodeClone(body, buffers) : decoded.value;
 }
 
-/** Number of errors of the kind `PartialError` that this thread has decoded. */
-let partialErrors = 0;
-
-/** Calls `decode`. Returns undefined if it has read an error that may lack some fields. */
-export function decodeIfWhole(decode: () => unknown): { readonly value: unknown } | undefined {
-  const before = partialErrors;
-  const value = decode();
-  return partialErrors === before ? { value } : undefined;
-}
-
 /** Returns the memory that the decoded value uses for a frame: the frame itself, or a copy. */
 type Take = (bytes: Uint8Array) => Uint8Array;
 
@@ -249,9 +239,8 @@ class CloneReader {
         return new Set<unknown>();
       case CloneKind.RegExp:
         return makeRegExp(textOf(this.#primitive()), textOf(this.#input.next()), indexOf(this.#input.next()));
-      case CloneKind.PartialError:
       case CloneKind.Error:
-        if (kind === CloneKind.PartialError) partialErrors++;
+      case CloneKind.HiddenError:
         return makeError(textOf(this.#primitive()), this.#primitive());
       case CloneKind.Boxed:
         return Object(this.#primitive()) as object;
@@ -314,8 +303,8 @@ class CloneReader {
     else if (kind === CloneKind.Sparse) this.#arrayProperties(object, true);
     else if (kind === CloneKind.Map) this.#entries(object as Map<unknown, unknown>);
     else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
-    else if (kind === CloneKind.Error) this.#errorFields(object as Error, [define, hide]);
-    else if (kind === CloneKind.PartialError) this.#errorFields(object as Error, [define]);
+    else if (kind === CloneKind.HiddenError) this.#errorFields(object as Error, [define, hide]);
+    else if (kind === CloneKind.Error) this.#errorFields(object as Error, [define]);
     else if (kind === CloneKind.Instance) this.#properties(object);
     else if (kind === CloneKind.Hidden) this.#properties(object), this.#properties(object, hide);
     else if (kind === CloneKind.Link) this.#options.links?.capture(object, this.#value());

@@ -383,10 +383,14 @@ class CloneWriter {
   }
 
   #newError(error: Error, id: number): CloneKind {
-    this.#begin(CloneKind.Error);
+    // Hidden fields never make a value fail, so a probe skips them.
+    const kind = !isProbing && hiddenNames(error).some(isCustomField)
+      ? CloneKind.HiddenError
+      : CloneKind.Error;
+    this.#begin(kind);
     this.#text(String(error.name));
     this.#literalSlot(familyOf(error), id, undefined);
-    return CloneKind.Error;
+    return kind;
   }
 
   #newBuffer(buffer: ArrayBuffer, id: number): CloneKind {
@@ -426,7 +430,10 @@ class CloneWriter {
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
-    else if (kind === CloneKind.Instance) this.#properties(object, Object.keys(object), id);
+    else if (kind === CloneKind.HiddenError) {
+      this.#errorFields(object as Error, id);
+      this.#hiddenErrorFields(object as Error, id);
+    } else if (kind === CloneKind.Instance) this.#properties(object, Object.keys(object), id);
     else if (kind === CloneKind.Hidden) {
       this.#properties(object, Object.keys(object), id);
       this.#properties(object, hiddenNames(object), id);
@@ -512,7 +519,10 @@ class CloneWriter {
       this.#text(name);
       this.#slot(name === "stack" && typeof value === "string" ? cleaned(value) : value, id, name);
     }
-    const hidden = isProbing ? [] : this.#hiddenFields(error); // they never make a value fail
+  }
+
+  #hiddenErrorFields(error: Error, id: number): void {
+    const hidden = this.#hiddenFields(error);
     this.#out.value(hidden.length);
     for (const [name, value] of hidden) {
       this.#text(name);

@@ -69,10 +69,10 @@ export const CloneKind = {
   /** A regular expression. The tag is followed by its source, its flags and its `lastIndex`. */
   RegExp: 15,
   /**
-   * Like `Error`, without the second list of properties. It is only read: journals and caches from before
-   * release 0.4 have it.
+   * An error. The tag is followed by its name, then by `"DOMException"` or `"Deno.errors"` if its class is
+   * one of those, else by undefined. Its contents are {@linkcode ERROR_FIELDS} and its enumerable properties.
    */
-  PartialError: 16,
+  Error: 16,
   /** A boxed primitive, such as `new Number(1)`. The tag is followed by the primitive. */
   Boxed: 17,
   /** An `ArrayBuffer`. Details: its index in the buffer table. */
@@ -103,12 +103,8 @@ export const CloneKind = {
    * contents are the enumerable properties, then the others.
    */
   Hidden: 25,
-  /**
-   * An error. The tag is followed by its name, then by `"DOMException"` or `"Deno.errors"` if its class is
-   * one of those, else by undefined. Its contents are two lists of properties: {@linkcode ERROR_FIELDS} with
-   * the enumerable ones, then the others.
-   */
-  Error: 26,
+  /** Like `Error`, followed by a second list: its other properties, which are not enumerable. */
+  HiddenError: 26,
 } as const;
 
 /** One of {@linkcode CloneKind}. */

@@ -17,7 +17,6 @@ import type {
   CachedTaskInfo,
   GraphRow,
 } from "../../../../protocol/messages/functions/cached_tasks.ts";
-import { decodeIfWhole } from "../../../../protocol/values/clone/decode.ts";
 import { deserializeValue, isIncomplete, serializeValue } from "../../../../protocol/values/serialize.ts";
 import { CacheFolder } from "../../../../runtime/cache/cache_folder.ts";
 import { type CurrentTask, currentTask } from "../../current_task.ts";
@@ -54,8 +53,7 @@ export class CachedTasks {
     if (dependents !== null && !await this.#isNeededBy(dependents)) return skipped;
     // deno-lint-ignore no-console -- the console of a task writes to the worker's log
     const stored = entry === null ? undefined : await this.#cache.read(entry, (text) => console.warn(text));
-    const hit = stored && decodeIfWhole(() => deserializeValue(stored));
-    if (hit !== undefined) return hit.value;
+    if (stored !== undefined) return deserializeValue(stored);
     const missing = places.flatMap((path, index) => valueAt(args, path) === skipped ? index : []);
     if (missing.length > 0) throw new InputsSkipped(missing.slice(0, REPORTED_MAX));
     checkStop();
