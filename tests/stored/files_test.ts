@@ -1,23 +1,9 @@
 /** Files that earlier versions wrote still open. `testdata/README.md` describes them. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { fileURLToPath } from "node:url";
 import { Client, type Future, Scheduler, Worker } from "../../mod.ts";
 import { Folder } from "../support/files/files.ts";
-import { runToEnd } from "../support/processes.ts";
-import { root } from "../../tools/common/package.ts";
-
-function testFile(name: string): string {
-  return fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-}
-
-/** Runs the `dask` command, and returns its standard output. */
-async function dask(...args: string[]): Promise<string> {
-  const command = [Deno.execPath(), "run", "-A", "dask.ts", ...args] as const;
-  const { code, stdout, stderr } = await runToEnd({ command, cwd: root });
-  assertEquals(code, 0, stdout + stderr);
-  return stdout;
-}
+import { copiedRelease, dask, testFile } from "../support/stored.ts";
 
 Deno.test("status, explain and story read a dump of f4abc92f", async () => {
   const dump = testFile("dump.json");
@@ -65,13 +51,6 @@ Deno.test("a cluster runs with the certificate folder and the scheduler file of 
   }
 });
 
-/** Copies a file of 0.2.0 into a folder, as private as that release made it. Returns its path. */
-function copied(folder: Folder, name: string): string {
-  const path = folder.file(name, Deno.readFileSync(testFile(`0.2.0/${name}`)));
-  Deno.chmodSync(path, 0o600);
-  return path;
-}
-
 Deno.test("a worker joins by token after issuers are added to the certificate folder of 0.1.0", async () => {
   using folder = new Folder();
   const files: Record<string, string> = JSON.parse(await Deno.readTextFile(testFile("certificates.json")));
@@ -92,16 +71,16 @@ Deno.test("a worker joins by token after issuers are added to the certificate fo
 });
 
 Deno.test("a cluster runs with the role files of 0.2.0, and finishes the work in its journal", async () => {
-  using folder = new Folder();
-  const [journal, config] = [copied(folder, "scheduler.journal"), copied(folder, "scheduler.yaml")];
+  using folder = copiedRelease("0.2.0");
+  const [journal, config] = [`${folder.path}/scheduler.journal`, `${folder.path}/scheduler.yaml`];
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, config, journal });
   // The worker replaces the one in the journal, which has the same name.
   const place = { name: "old", nthreads: 1, resources: { later: 1 } };
   await using _worker = await Worker.start(scheduler.address, {
     ...place,
-    config: copied(folder, "worker.yaml"),
+    config: `${folder.path}/worker.yaml`,
   });
-  await using client = await Client.connect(scheduler.address, { config: copied(folder, "client.yaml") });
+  await using client = await Client.connect(scheduler.address, { config: `${folder.path}/client.yaml` });
   assertMatch(scheduler.address, /^tls:/);
 
   assertEquals(await client.variable("settings").get(), { rate: 0.5, bytes: new Uint8Array([1, 2]) });
@@ -117,8 +96,7 @@ Deno.test("a cluster runs with the role files of 0.2.0, and finishes the work in
 });
 
 Deno.test("tasks load their results from a cache of 0.2.0", async () => {
-  using folder = new Folder();
-  for (const { name } of Deno.readDirSync(testFile("0.2.0/cache"))) copied(folder, `cache/${name}`);
+  using folder = copiedRelease("0.2.0");
   const cache = `${folder.path}/cache`;
   await using client = await Client.connect();
   assertEquals((await client.listCache(cache)).length, 2);
