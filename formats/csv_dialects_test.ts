@@ -103,3 +103,47 @@ Deno.test("readCsv skips the record of an invalid byte, and reads Python's name 
   assertEquals([splits.flat(), skipped.length], [AB, 1]);
   assertEquals((await readRows("csv", path, { encoding: "latin-1" }))[0], { a: "0", b: "x\në" });
 });
+
+Deno.test("readCsv refuses a first line of numbers until header is stated", async () => {
+  using folder = new Folder();
+  const read = (text: string, options?: ReadCsvOptions) =>
+    readRows("csv", folder.file("a.csv", text), options);
+  const lines = [
+    "1,2",
+    "7",
+    "0,0",
+    '"1","2"',
+    "-1.5e+03, .5",
+    "1\tNaN\t\tNA\t-inf",
+    "9007199254740993,(3.75)",
+    "\ufeff\n1,2\r",
+  ];
+  for (const line of lines) {
+    for (const text of [line, `${line}\n${line}\n`]) {
+      await assertRejects(() => read(text, SKIP), Error, "only numbers", text);
+    }
+  }
+  await assertRejects(
+    () => read("Title\n1,2\n", { skipLines: 1 }),
+    Error,
+    "line 2: this line has only numbers",
+  );
+  await assertRejects(
+    () => read("# a\n1,2\n", { comment: "#" }),
+    Error,
+    "line 2: this line has only numbers",
+  );
+  await assertRejects(() => read("1,5;2.000,5\n", { delimiter: ";" }), Error, "only numbers");
+
+  assertEquals(await read("1,2\n", { header: ["a", "b"] }), AB);
+  assertEquals(await read("2023;2024\n1;2\n", { header: true }), [{ 2023: "1", 2024: "2" }]);
+  assertEquals(await read("Title\nb, a\n2, 1\n", { header: true, ...NUMBERS }), [{ b: 2 }]);
+  // These show that the line has names.
+  assertEquals(await read("2023,2024\n1,2\n", { columns: { 2024: "number" } }), [{ 2024: 2 }]);
+  assertEquals(await read("id,2024\n1,2\n"), [{ id: "1", 2024: "2" }]);
+  assertEquals(await read("NA,inf\n1,2\n"), [{ NA: "1", inf: "2" }]);
+
+  folder.file("a.csv", "1,2,x\n");
+  folder.file("b.csv", "1,2\n3,4\n");
+  await assertRejects(() => readRows("csv", folder.path), Error, "b.csv, line 1: this line has only numbers");
+});

@@ -92,7 +92,7 @@ const SOURCES: { [F in keyof SourceOptions]: Validators<SourceOptions[F]> } = {
     columns: COLUMNS,
     delimiter: DELIMITER,
     decimal: oneOf(".", ","),
-    header: NAMES,
+    header: either(NAMES, { wanted: "true", accepts: (value) => value === true }),
     skipLines: whole(0),
     quote: either(CHARACTER, { wanted: "false", accepts: (value) => value === false }),
     escape: CHARACTER,

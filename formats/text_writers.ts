@@ -3,6 +3,7 @@
 import { needsEscape } from "./common/formulas.ts";
 import { timestampText } from "./common/times.ts";
 import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./common/writer.ts";
+import { isOnlyNumbers } from "./csv/csv_values.ts";
 
 const UTF8 = new TextEncoder();
 /** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */
@@ -53,14 +54,18 @@ export async function* encodeCsv(batches: Batches, encoding: Encoding): AsyncGen
       const text = typeof value === "bigint" && timestamps.includes(index) && timestampText(value);
       return typeof text === "string" ? text : value;
     });
+  const headerOf = ({ names }: Table): string => {
+    encoding.needsManifest ||= isOnlyNumbers(names);
+    return recordOf(names);
+  };
   let table: Table | undefined;
   for await (const batch of batches) {
-    let text = table === undefined ? recordOf((table = new Table(encoding, batch[0])).names) : "";
+    let text = table === undefined ? headerOf(table = new Table(encoding, batch[0])) : "";
     for (const row of batch) text += recordOf(withTimestamps(table.valuesOf(row)));
     yield UTF8.encode(text);
   }
   if (table === undefined && columns !== undefined) {
-    yield UTF8.encode(recordOf(new Table(encoding, {}).names));
+    yield UTF8.encode(headerOf(new Table(encoding, {})));
   }
 }
 

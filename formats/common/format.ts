@@ -110,8 +110,11 @@ export interface ReadCsvOptions<C extends Columns = Columns> extends ReadTextOpt
   readonly delimiter?: string | undefined;
   /** The decimal separator. Default: the one that each column's first numbers show. */
   readonly decimal?: "." | "," | undefined;
-  /** The names of all columns, for files without a header. */
-  readonly header?: readonly string[] | undefined;
+  /**
+   * The names of all columns, for files without a header; or `true` if the files have one. Default: they have
+   * one, but a line of only numbers is refused.
+   */
+  readonly header?: readonly string[] | true | undefined;
   /** Number of lines to ignore at the start of each file. Default: 0. */
   readonly skipLines?: number | undefined;
   /** The character around fields that hold delimiters or line breaks; `false` for none. Default: `"`. */

@@ -5,7 +5,7 @@
 
 import { BadValue, locateColumns, nameSearch, parseType } from "../common/columns.ts";
 import { CsvSyntax, type Dialect } from "./csv_syntax.ts";
-import { converterOf, hasSeparator, type NumberForm, numberFormOf } from "./csv_values.ts";
+import { converterOf, hasSeparator, isOnlyNumbers, type NumberForm, numberFormOf } from "./csv_values.ts";
 import type { ColumnType } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { BadFileError, type PlanRequest, quoted } from "../common/reader.ts";
@@ -53,6 +53,8 @@ interface Head {
   readonly request: PlanRequest;
   readonly newline: "\n" | "\r";
   readonly lines: readonly string[];
+  /** The names that the option `header` gives to a file without one. */
+  readonly header: readonly string[] | undefined;
 }
 
 /** One way to read the start of a file. */
@@ -89,7 +91,8 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
     : "\n";
   const lines = new TextDecoder(layout.encoding, { ignoreBOM: true }).decode(bytes).split(newline)
     .slice(0, isWhole ? undefined : -1).map((line) => line + newline);
-  const head: Head = { request, newline, lines };
+  const header = options.header === true ? undefined : options.header;
+  const head: Head = { request, newline, lines, header };
 
   let first = options.skipLines ?? 0;
   const declared = /^"?sep=([\t -~])"?\r?\n?$/i.exec(lines[first] ?? "")?.[1]; // a hint for Excel
@@ -106,11 +109,16 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
   }
 
   const reading = chooseReading(head, first, given === undefined ? DELIMITERS : [given]);
+  // Names in `columns` show which line is the header.
+  if (!request.isOwn && (options.header ?? options.columns) === undefined && isOnlyNumbers(reading.names)) {
+    const advice = 'Pass the names of the columns, as in { header: ["a", "b"] }, or else { header: true }.';
+    throw refusal(head, reading.line, `this line has only numbers, so it may be a row. ${advice}`);
+  }
   let offset = 0;
   for (let line = 0; line < reading.dataLine; line++) offset = raw.indexOf(newline, offset) + 1 || raw.length;
   const columns = columnsOf(head, reading);
   refuseDataAbove(head, first, reading, columns);
-  if (!request.isOwn && options.header === undefined) refuseDoubtfulHeader(head, reading);
+  if (!request.isOwn && header === undefined) refuseDoubtfulHeader(head, reading);
   const { names } = reading;
   const width = widthOf(reading);
   const used = new Set(columns.map(({ index }) => index));
@@ -125,7 +133,7 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
     unnamed: Array.from({ length: width }, (_, index) => index).filter((index) =>
       index >= firstUnnamed && !used.has(index)
     ),
-    header: options.header === undefined ? names : [],
+    header: header === undefined ? names : [],
     isOwn: request.isOwn,
     isEscaped: options.escapeFormulas ?? request.isEscaped,
   };
@@ -197,7 +205,7 @@ function isNumeric(field: string): boolean {
 
 /** Finds the header: the first line with all wanted columns, or without `columns` the first line. */
 function chooseReading(head: Head, first: number, delimiters: readonly string[]): Reading {
-  const { columns, header } = head.request.options;
+  const [{ header }, { columns }] = [head, head.request.options];
   const readingsAt = (line: number) =>
     delimiters.flatMap((delimiter) => readingAt(head, line, delimiter) ?? []);
   const wanted = Object.keys(columns ?? {}).filter((name) => !head.request.folderColumns.includes(name));
@@ -249,8 +257,9 @@ function chooseDelimiter(head: Head, readings: readonly Reading[]): Reading {
   return only;
 }
 
-function readingAt({ lines, newline, request }: Head, line: number, delimiter: string): Reading | undefined {
-  const { header, quote: given = '"', comment = "", escapeFormulas = request.isEscaped } = request.options;
+function readingAt(head: Head, line: number, delimiter: string): Reading | undefined {
+  const { lines, newline, request, header } = head;
+  const { quote: given = '"', comment = "", escapeFormulas = request.isEscaped } = request.options;
   const quote = given || "";
   const parts = lines[line]?.split(delimiter) ?? [];
   const isPadded = delimiter !== " " && parts.length > 1 &&
@@ -291,7 +300,7 @@ function readingAt({ lines, newline, request }: Head, line: number, delimiter: s
 function columnsOf(head: Head, reading: Reading): CsvColumn[] {
   const { names, line, records, dialect } = reading;
   const { options, firstLayout, folderColumns, isOwn } = head.request;
-  const hint = options.header === undefined && names.some((name) => name.includes("\ufffd"))
+  const hint = head.header === undefined && names.some((name) => name.includes("\ufffd"))
     ? 'the header is not valid UTF-8. Pass the file\'s encoding, such as { encoding: "windows-1252" }.'
     : undefined;
   if (options.columns === undefined) {
@@ -330,7 +339,7 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
     throw refusal(
       head,
       line,
-      hint ?? `${indexes}${advice} For a file without a header, pass the option header.`,
+      hint ?? `${indexes}${advice} For a file without a header, pass the names of its columns as header.`,
     );
   }
   const places = new Map(present.map((name, i) => [name, indexes[i]]));
