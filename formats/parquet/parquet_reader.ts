@@ -9,7 +9,7 @@ import type { Split } from "../common/format.ts";
 import { type Declared, declaredFields, declaredName, type Field } from "../common/parquet_columns.ts";
 import { located, type Origin } from "../common/row_places.ts";
 import { decodedSize, type GroupRun, ParquetFile, type RowRange } from "./parquet_file.ts";
-import { commonType, defaultType, type Stored, storedName } from "./parquet_schema.ts";
+import { commonType, decimalDigitsOf, defaultType, type Stored, storedName } from "./parquet_schema.ts";
 import { converterOf } from "./parquet_values.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "../common/reader.ts";
 
@@ -26,9 +26,17 @@ interface FileSchema {
   readonly columns: readonly StoredColumn[];
 }
 
-/** The layout that `unify` gives: the columns of the rows, with their names in the file if it has them. */
-export type ParquetLayout =
-  readonly (Field<Declared> & { readonly column: string | undefined; readonly isEmpty: boolean })[];
+/** A column of the rows, and what one file has of it. */
+interface LayoutColumn extends Field<Declared> {
+  /** Its name in the file, if that has it. */
+  readonly column: string | undefined;
+  readonly isEmpty: boolean;
+  /** The largest precision of its decimals in the file; 0 if it has none. */
+  readonly decimalDigits: number;
+}
+
+/** The layout that `unify` gives. */
+export type ParquetLayout = readonly LayoutColumn[];
 
 /** The `detail` of a split. */
 export interface Detail extends Pick<RowRange, "resume"> {
@@ -166,6 +174,7 @@ function layoutsOf(
       type: types[i] as Declared,
       column: sources[s]?.name,
       isEmpty: sources[s]?.isEmpty ?? true,
+      decimalDigits: decimalDigitsOf(sources[s]?.type ?? { kind: "null" }),
     }))
   );
 }
@@ -227,8 +236,8 @@ function typeOf({ name, declared, sources }: Match, schemas: readonly FileSchema
     else {
       const other = present.find((earlier) => commonType(earlier.type, type) === undefined) ?? first;
       const reason = `the column ${quoted(name)} has the type ${storedName(type)}, but ` +
-        `${storedName(other.type)} in ${displayUrl(other.file.url)}. Read these files separately, or pass ` +
-        'columns: its type "json" takes each value as it is.';
+        `${storedName(other.type)} in ${displayUrl(other.file.url)}. Read these files separately, or as ` +
+        'a Bag with the option columns: its type "json" takes each value as it is.';
       throw new BadFileError(file, undefined, reason);
     }
   }

@@ -105,6 +105,14 @@ export function defaultType(type: Stored): Declared {
   }
 }
 
+/** Returns the largest precision of the decimals in a type, or 0 if it has none. */
+export function decimalDigitsOf(type: Stored): number {
+  if (type.kind === "list") return decimalDigitsOf(type.item);
+  if (type.kind === "decimal") return type.precision;
+  const fields = type.kind === "map" ? [type.key, type.value] : type.kind === "struct" ? type.fields : [];
+  return fields.reduce((most, { type }) => Math.max(most, decimalDigitsOf(type)), 0);
+}
+
 /** Names a type for a message. */
 export function storedName(type: Stored): string {
   if (type.kind === "list") return `${storedName(type.item)}[]`;

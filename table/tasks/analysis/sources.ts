@@ -10,7 +10,7 @@ import type { Operator, Schema } from "../common/contract.ts";
 import { columnOf, namesOf, RESERVED } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf, withPathColumns } from "../files/path_columns.ts";
-import { columnWithOtherFields, parquetSchema } from "../files/parquet_files.ts";
+import { columnWithOtherFields, parquetSchema, refuseWideDecimals } from "../files/parquet_files.ts";
 import { textSchema } from "../files/text_files.ts";
 import { type Checked, checkNames, type Condition, describe, plainNames } from "./checked.ts";
 import { print, Refusal } from "./formulas.ts";
@@ -49,7 +49,9 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
         );
       }
       const packs = await matching(session, splits, schema, conditions);
-      const [read, all] = [packs.map((index) => splits[index] as Split), splits]
+      const matched = packs.map((index) => splits[index] as Split);
+      if (source.format === "parquet") refuseWideDecimals(matched, wanted);
+      const [read, all] = [matched, splits]
         .map((some) => new Set(some.map(({ file }) => file.url)).size);
       const paths = displayUrl(source.paths[0] ?? "") + (source.paths.length > 1 ? ", …" : "");
       const description = `${paths}; ${read} of ${all} files; columns [${plainNames(wanted).join(", ")}]`;

@@ -1,6 +1,7 @@
 /** Builds SQL text. The client uses it too, so it loads no library. */
 
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
+import { wrongArgument } from "../../../internal/errors.ts";
 import type { Clause, Column, JoinKind, Schema } from "./contract.ts";
 
 /** Begins the names that this package gives to its own tables, columns and parameters. */
@@ -11,6 +12,9 @@ export const TARGET = `${RESERVED}target`;
 
 /** The names of the two sides of a join. */
 export const SIDES = [`${RESERVED}left`, `${RESERVED}right`] as const;
+
+/** The largest precision of DuckDB's decimals. */
+export const DECIMAL_DIGITS_MAX = 38;
 
 const TYPES = {
   string: "VARCHAR",
@@ -85,10 +89,20 @@ export function emptyQuery(schema: Schema): string {
   return `${select(schema.map(({ name, type }) => named(`null::${type}`, name)))} limit 0`;
 }
 
-/** Returns the SQL type for a type of the option `columns`. */
+/**
+ * Returns the SQL type for a type of the option `columns`.
+ *
+ * @throws {TypeError} If DuckDB has none.
+ */
 export function sqlTypeOf(type: Declared): string {
   switch (type.kind) {
     case "decimal":
+      if (type.precision > DECIMAL_DIGITS_MAX) {
+        throw wrongArgument(
+          `A Table's decimals have at most ${DECIMAL_DIGITS_MAX} digits. ` +
+            `Instead of "decimal(${type.precision},${type.scale})", use fewer digits or the type "string"`,
+        );
+      }
       return `DECIMAL(${type.precision},${type.scale})`;
     case "list":
     case "map":

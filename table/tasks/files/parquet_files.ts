@@ -15,7 +15,7 @@ import type { Detail, ParquetLayout } from "../../../formats/parquet/parquet_rea
 import { sourceFiles } from "../../../formats/source_files.ts";
 import { type FileInfo, schemeOf, Storage } from "../../../storage/storage.ts";
 import type { Column, Schema } from "../common/contract.ts";
-import { identifier, literal, named, select } from "../common/sql_text.ts";
+import { DECIMAL_DIGITS_MAX, identifier, literal, named, select } from "../common/sql_text.ts";
 import type { Type } from "../engine/duckdb.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { castOf, commonType, hasFieldsOf, widenedFor } from "./parquet_types.ts";
@@ -88,6 +88,22 @@ export async function columnWithOtherFields(
   const types = await session.typesOf(nested.map(({ type }) => type));
   const inBag = new Map(layoutOf(split).map(({ name, type }) => [name, type]));
   return nested.find(({ name }, i) => !hasFieldsOf(types[i] as Type, inBag.get(name) as Declared));
+}
+
+/** Throws if a column of `schema` has decimals in these splits that DuckDB would round to doubles. */
+export function refuseWideDecimals(splits: readonly Split[], schema: Schema): void {
+  const wanted = new Set(schema.map(({ name }) => name));
+  for (const split of splits) {
+    const wide = layoutOf(split).find(({ name, isEmpty, decimalDigits }) =>
+      decimalDigits > DECIMAL_DIGITS_MAX && !isEmpty && wanted.has(name)
+    );
+    if (wide === undefined) continue;
+    const reason =
+      `the column ${identifier(wide.name)} has decimals of ${wide.decimalDigits} digits, and a ` +
+      `Table's have at most ${DECIMAL_DIGITS_MAX}. Leave it out with select, or read the file as a Bag with ` +
+      'the type "string" for them, and pass that to fromBag.';
+    throw new BadFileError(split.file, undefined, reason);
+  }
 }
 
 /** Returns the query for the columns `schema` of a split. */
