@@ -83,10 +83,17 @@ export function folderValues(
       throw new BadFileError(
         file.file,
         undefined,
-        `${quoted(text ?? NULL)} in the folder ${quoted(name)} ${value.message}`,
+        `${quoted(text ?? NULL)} in the folder ${quoted(name)} ${reasonOf(value, source)}`,
       );
     }));
   };
+}
+
+/** Returns the message of a converter, without its advice if the source's reader lacks that option. */
+function reasonOf({ message }: BadValue, { format, options: { isForTable } }: Source): string {
+  const hasColumns = format !== "parquet" || !isForTable;
+  if (hasColumns && (format === "csv" || !message.includes("dateFormat"))) return message;
+  return `${message.split(/(?<=\.) /)[0]} Rename the folder.`;
 }
 
 type Converter = (text: string | null) => unknown;

@@ -41,7 +41,8 @@ export const ndjsonReader: Reader = {
       /^\[[^\r\n]*$/.test(start.trim());
     // With `badRows: "skip"`, the lines of an indented document that happen to be JSON would become rows.
     if (isLoneArray || /^\s*([[{]\s*[\r\n]|\[\s*\{.*\},\s*[\r\n])/.test(start)) {
-      const reason = "the file is one JSON document, not a value per line. For an array, use readJson.";
+      const reason =
+        "the file is one JSON document, not a value per line. For an array, use a Bag's readJson.";
       throw new BadFileError(request.file, undefined, reason);
     }
     return blocksOf(request, sample.layout);

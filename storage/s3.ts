@@ -68,7 +68,7 @@ export class S3 implements Backend, RangeServer {
     if (!isKnown) {
       throw new StorageError(
         "Cannot tell which store s3: URLs are in, because this process may not read AWS_ENDPOINT_URL. " +
-          "Start workers with --allow-env=AWS_*, or give the Bag's reader or writer the option s3: " +
+          "Start workers with --allow-env=AWS_*, or give the reader or writer the option s3: " +
           "{ endpoint } for your own store, { region } for anonymous requests to AWS.",
       );
     }

@@ -209,7 +209,7 @@ export class ChunkReader {
       () =>
         `a page of the column ${quoted(this.chunk.column)} in a row group of ` +
         `${displayUrl(this.#file.file.url)} has ${bytesText(size)} in ${values} values (leave it out with ` +
-        "the option columns, or write the file with smaller row groups)",
+        "a Bag's option columns or a Table's select, or write the file with smaller row groups)",
     );
   }
 

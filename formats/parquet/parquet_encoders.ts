@@ -154,10 +154,10 @@ function refusal(path: string, type: Declared, value: unknown): BadRowError {
   const shown = isNumeric(value) || isDate(value) || isTemporal ||
     type.kind === "decimal" && kind === "string";
   const exact = temporalType(value);
-  const advice = exact === undefined || exact === type.kind ? "the right type" : `the type "${exact}"`;
+  const advice = exact === undefined || exact === type.kind ? "another type" : `the type "${exact}"`;
   return new BadRowError(
     `the column ${quoted(path)} has the type ${declaredName(type)}, but a row has ${typeName(value)}` +
-      `${shown ? `, ${quoted(text)}` : ""}. Convert it, or pass columns with ${advice}.`,
+      `${shown ? `, ${quoted(text)}` : ""}. Convert it, or give the column ${advice}.`,
   );
 }
 

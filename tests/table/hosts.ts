@@ -49,15 +49,18 @@ Deno.test("A Table runs on hosts with private disks", { ignore: !HAS_NAMESPACES 
     const sides = await Promise.all(Object.keys(await client.nthreads()).map((worker) =>
       read("shared/in.csv", client.with({ workers: [worker] })).withColumns({ hour: "hour(to_timestamp(0))" }).persist()));
     await read("shared/in.csv").join(sides[0].concat(sides[1]), ["id", "k"], { partitions: 4 }).writeParquet("${disk}/shared/out");
+    await read("shared/in.csv").filter("id < 0").writeParquet("${disk}/shared/none");
     const codeOf = (job) => job.catch((error) => error.code + ": " + error.message);
     console.log(JSON.stringify([
       await readParquet(client, "${disk}/shared/out").aggregate(["hour"], { sum: "sum(id)" }).toArray(),
+      await readParquet(client, "${disk}/shared/none").schema(),
       await codeOf(read("private.csv").count()),
       await codeOf(read("shared/in.csv").writeParquet("${disk}/out")),
     ], (_, value) => typeof value === "bigint" ? Number(value) : value));`,
   );
-  const [sums, unshared, scattered] = JSON.parse((await head.run(`${deno} main.js`)).stdout);
+  const [sums, columns, unshared, scattered] = JSON.parse((await head.run(`${deno} main.js`)).stdout);
   assertEquals(sums, [{ hour: 0, sum: 3999 * 4000 }]);
+  assertEquals(columns, { id: "DOUBLE", k: "DOUBLE" });
   assertMatch(unshared, /^NOT_SHARED: Cannot read/);
   assertMatch(scattered, /^NOT_SHARED: Cannot write/);
 });
