@@ -22,8 +22,8 @@ export interface EarlierOutput {
   /** The `part-*` files, whether the manifest lists them or not. */
   readonly parts: readonly string[];
   /**
-   * Files that go with their partition: what a failed job has left, the manifests of sub-folders, and the part
-   * of an output without rows.
+   * Files that go with their partition: what a failed job has left, the manifests of sub-folders, and the
+   * part of an output without rows.
    */
   readonly extras: readonly string[];
 }

@@ -29,7 +29,7 @@ const REMOVED_VARIABLES = [
   ["SLURM_MEM_PER_*", "SLURM_CPUS_PER_TASK"],
 ].flat();
 
-/** Runs its arguments without those variables. Deno can't remove one unless it may read all (`--allow-env`). */
+/** Runs its arguments without those variables. Deno would need `--allow-env` to remove them. */
 const RUN_SCRIPT = `unset ${REMOVED_VARIABLES.join(" ").replace(/(\w+)\*/g, '"$${!$1@}"')}; exec "$@"`;
 /** The exit code of a shell that does not find a command. */
 const NOT_FOUND = 127;

@@ -1,4 +1,4 @@
-/** On disk and in S3, a writer deletes only what it replaces, and a job that fails changes no other's output. */
+/** On disk and in S3, a writer deletes only what it replaces, and a failed job changes no other's output. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { from, readCsv, readNdjson } from "../../bag.ts";
