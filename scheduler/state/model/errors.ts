@@ -147,15 +147,21 @@ export class ResultChanged extends Error {
   /** Key of the task. */
   readonly key: Key;
 
-  /** @param fn Name of the task's function. */
-  constructor(key: Key, fn: string) {
-    super(
-      `The result of task "${keyText(key)}" was lost or freed, and its function "${fn}" returned a ` +
-        "different one when it ran again. The first result has been used, so the two would contradict " +
-        "each other. Make the result depend only on the arguments (pass in a seed, an id or the time; the " +
-        "order of properties counts too), keep more copies with client.replicate(), or accept a new result " +
-        "with retry()",
-    );
+  /**
+   * @param fn Name of the task's function.
+   * @param steps For a task of a Bag or a Table: the user's steps that it runs.
+   */
+  constructor(key: Key, fn: string, steps?: string) {
+    const cause = steps === undefined
+      ? `its function "${fn}" returned a different one when it ran again. The first result has been used, ` +
+        "so the two would contradict each other. Make the result depend only on the arguments (pass in a " +
+        "seed, an id or the time; the order of properties counts too), keep more copies with " +
+        "client.replicate(), or accept a new result with retry()"
+      : `${steps || fn} gave different rows when it ran again. Rows that came from the first run have been ` +
+        "read or written, so the two would contradict each other. Run the job again. To prevent this, " +
+        "write the rows that vary to files, and read them in a second job; or compute random numbers and " +
+        "times from a seed or a value that you pass in";
+    super(`The result of task "${keyText(key)}" was lost or freed, and ${cause}`);
     this.stack = stackOf(this);
     this.key = key;
   }

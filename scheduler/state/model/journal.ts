@@ -57,6 +57,11 @@ export interface Journal {
    * before dropping data, or sending a task that has a limit.
    */
   holdCommands(): void;
+  /**
+   * Holds back all messages to workers until the present state is committed. Call it when results that the
+   * journal may list will be computed again with other values, which a restart would take for the old ones.
+   */
+  resultsReplaced(): void;
   /** Starts the next commit without the usual delay, because a client may be waiting for it. */
   hurry(cs: ClientState): void;
 }

@@ -9,6 +9,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
+import { HINT, stepsOf } from "../../../protocol/messages/types/collection_tasks.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { frameFromString } from "../../../protocol/framing/frame_strings.ts";
 import { handOver } from "../dispatch/inlined_inputs.ts";
@@ -38,12 +39,17 @@ export function stopDeferring(m: SchedulerMachine, ts: TaskState): void {
   if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
 }
 
+/** Whether the task may run again although its result exists, because an input has changed. */
+export function isRepeatable(ts: TaskState): boolean {
+  return stepsOf(ts.annotations) !== undefined;
+}
+
 /**
  * Notes that a program may have read the task's result, if it has finished, and so has seen its inputs. Such
- * results must not change.
+ * results must not change. A hint shows nothing of its inputs.
  */
 export function noteSeen(m: SchedulerMachine, ts: TaskState): void { // hot: per task
-  if (ts.exposure !== Exposure.COMPUTED) return;
+  if (ts.exposure !== Exposure.COMPUTED || ts.annotations[HINT] === true) return;
   ts.exposure = Exposure.SEEN;
   const stack = [ts];
   for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
@@ -115,7 +121,9 @@ export function releasedMemory(m: SchedulerMachine, ts: TaskState): void {
   ts.isDeferred = false;
   ts.setState(State.MEMORY);
   handOver(m, ws, [ts]);
-  noteSeen(m, ts); // it may reach a client that has already said that it has not read it
+  // It may reach a client that has already said that it has not read it. A repeatable task has lost its copy
+  // by then.
+  if (!isRepeatable(ts)) noteSeen(m, ts);
   recommendDependents(m, ts);
   reportResult(m, ts, frameFromString(ts.smallResult));
 }

@@ -9,6 +9,7 @@ import { finishUnawaited } from "../../../client/session/finish_unawaited.ts";
 import type { Session } from "../../../client/session/session.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
 import { CommClosed } from "../../../comm/core/errors.ts";
+import { STEPS } from "../../../protocol/messages/types/collection_tasks.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { check } from "../../../testing/world/world.ts";
 import type { Setting } from "./setting.ts";
@@ -19,6 +20,8 @@ export class ImpureTasks {
   readonly #setting: Setting;
   readonly #session: Session;
   readonly #name: string;
+  /** Whether its random graphs are marked like those of a Bag, whose unread results are replaced. */
+  readonly #isCollection: boolean;
   /** The tasks of random graphs that the program holds. */
   readonly #held = new Map<Definition, KeyState>();
   /** The values that the program has read, and those that they were computed from. */
@@ -33,6 +36,7 @@ export class ImpureTasks {
     this.#setting = setting;
     this.#session = session;
     this.#name = name;
+    this.#isCollection = setting.profile.impure > 0 && setting.world.random.chance(0.5);
   }
 
   /** Submits, reads or releases something. */
@@ -98,23 +102,24 @@ export class ImpureTasks {
   #submitGraph(): void {
     const { catalogue, world: { random } } = this.#setting;
     const made: Definition[] = [];
+    const own = this.#isCollection ? { [STEPS]: "draw" } : undefined;
     for (let left = 1 + random.below(4); left > 0; left--) {
       const inputs = [...this.#held.keys()].slice(-6).filter(() => random.chance(0.3));
       const definition = catalogue.makeImpure("random", inputs);
-      this.#held.set(definition, this.#submit(definition));
+      this.#held.set(definition, this.#submit(definition, own && { own }));
       made.push(definition);
     }
     this.#release(made.slice(0, -1).filter(() => random.chance(0.4)));
   }
 
-  #submit({ key, hash, dependencies }: Definition): KeyState {
+  #submit({ key, hash, dependencies }: Definition, annotations = {}): KeyState {
     const references = dependencies.map((one, i) => [one.key, i] as const);
     this.#setting.world.note(`${this.#name} submits ${key}(${references.map(([name]) => name)})`);
     const inputs = dependencies.flatMap((one) => this.#held.get(one) ?? []);
     return this.#session.tasks.submit(
       { hash, body: bodyOf(hash) },
       [key, NO_ARGUMENTS, references],
-      {},
+      annotations,
       inputs,
     );
   }

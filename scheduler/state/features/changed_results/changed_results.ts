@@ -4,6 +4,9 @@
  * anything that was computed from it, and no program has read either. The results of a pure task
  * differ only in what they lack, such as the failed rows of a Bag, so it keeps the checksum of that.
  *
+ * The results of a Bag's or a Table's tasks (`STEPS`) are no trace: they are freed, and computed again from
+ * the new result. That is what lets all consumers of a shuffle see the same run of each producer.
+ *
  * Clients report their reads only when they release a key. So those that still hold one of the results are
  * asked, and the task stays `processing` until they have answered.
  */
@@ -11,6 +14,7 @@
 import { StringSet } from "../../../../internal/collections/string_map.ts";
 import type { ReadsChecked } from "../../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { stepsOf } from "../../../../protocol/messages/types/collection_tasks.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { functionName } from "../../../../protocol/messages/functions/function_name.ts";
 import { finishRun } from "../../handlers/worker_stimuli.ts";
@@ -19,7 +23,7 @@ import { ResultChanged } from "../../model/errors.ts";
 import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { Exposure, State, type TaskState, withDependents } from "../../model/task_state.ts";
-import { discardResult, noteSeen } from "../../transitions/lost_results.ts";
+import { discardResult, isRepeatable, noteSeen } from "../../transitions/lost_results.ts";
 import { runTransitions, transition } from "../../transitions/transitions.ts";
 
 /** A run whose result differs from the lost one. */
@@ -57,6 +61,8 @@ export class ChangedResults implements ChangedResultHooks {
     for (const ts of withDependents([run.ts])) this.#m.extensions.resultOutdated(this.#m, ts);
     const results = unusedResults(run.ts);
     if (results === undefined) return fail(this.#m, run.ts);
+    // Before the clients are asked, so that none can get an old result after its answer.
+    for (const ts of results) if (isRepeatable(ts)) freeOutdated(this.#m, ts);
     for (const { key, whoWants } of results) {
       for (const cs of whoWants) {
         if (cs.isInternal) continue;
@@ -104,6 +110,7 @@ export class ChangedResults implements ChangedResultHooks {
     const results = unusedResults(ts);
     if (results === undefined) return fail(m, ts);
     for (const result of results) discardResult(m, result);
+    if (isRepeatable(ts)) freeStrayCopies(m, results, ts);
     finishRun(m, ts, ws, finished);
   }
 
@@ -127,24 +134,44 @@ function ask(m: SchedulerMachine, cs: ClientState, { finished: { run_id }, unans
 
 /**
  * Returns the task, and the finished tasks that depend on it, directly or not. Returns undefined if one of
- * their results still exists, or may have been read.
+ * their results may have been read, or still exists and can't be replaced.
  */
 function unusedResults(ts: TaskState): ReadonlySet<TaskState> | undefined {
   const found = new Set([ts]);
-  for (const { exposure, whoHas, whoWants, dependents } of found) { // also visits tasks added during the loop
-    if (exposure === Exposure.SEEN || whoHas.size > 0) return undefined;
+  for (const one of found) { // also visits tasks added during the loop
+    const { exposure, whoHas, whoWants, dependents } = one;
+    if (exposure === Exposure.SEEN || (whoHas.size > 0 && !isRepeatable(one))) return undefined;
     if (whoWants.list.some((cs) => !cs.reportsReads)) return undefined;
     for (const dts of dependents) if (dts.exposure !== Exposure.NONE) found.add(dts);
   }
   return found;
 }
 
+/** Frees a result that was computed from a changed one, and so stops the tasks that are reading it. */
+function freeOutdated(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.hasOnlyCopy && ts.needed) m.recommendations.add(ts, State.WAITING);
+  ts.smallResult = null;
+  if (ts.state === State.MEMORY) transition(m, ts, State.RELEASED);
+}
+
+/**
+ * Makes sure that no worker takes an old result for the new one. A worker may have fetched it without having
+ * reported that yet, or hold it under a key that the journal still lists.
+ */
+function freeStrayCopies(m: SchedulerMachine, results: ReadonlySet<TaskState>, changed: TaskState): void {
+  m.journal?.resultsReplaced();
+  for (const ws of m.workers.values()) {
+    if (ws.pool.runtime !== "deno") continue;
+    for (const ts of results) {
+      if (ts !== changed || ws !== changed.processingOn) m.outbox.freeKey(ws, ts.key, m.stimulusId, true);
+    }
+  }
+}
+
 function fail(m: SchedulerMachine, ts: TaskState): void {
   const { key, processingOn: ws, group: { function: hash } } = ts;
-  const error = new ResultChanged(
-    key,
-    functionName(hash === null ? undefined : m.extensions.functionBody(hash)),
-  );
+  const fn = functionName(hash === null ? undefined : m.extensions.functionBody(hash));
+  const error = new ResultChanged(key, fn, stepsOf(ts.annotations));
   if (ws !== null) m.outbox.freeKey(ws, key, m.stimulusId);
   ts.hasChanged = true;
   ts.failure = { culprit: key, exception: m.encodeError(error), traceback: null };

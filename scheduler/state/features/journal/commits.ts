@@ -7,7 +7,7 @@
  * 1. A client keeps its messages until the scheduler confirms their commit, and resends them otherwise.
  * 2. A worker keeps a result for as long as the journal lists it.
  * 3. No worker receives a task while the journal lists an older task with the same key. So whatever a worker
- *    holds under a listed key is the listed result.
+ *    holds under a listed key is the listed result. The same holds for the result of a discarded run.
  * 4. No client learns of a value that a restart could lose or change unnoticed, before its commit. While
  *    commits fail, such a value is marked as `uncommitted` instead, and the client notices the restart.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
@@ -168,6 +168,10 @@ export class Commits implements Journal {
     if (this.#failure !== undefined) return;
     this.gate.closeUntil(this.#next.number, "ended");
     this.#commitSoon();
+  }
+
+  resultsReplaced(): void {
+    this.#holdCommandsUntil(this.#next);
   }
 
   hurry(cs: ClientState): void {
