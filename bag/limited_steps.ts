@@ -7,7 +7,7 @@
 
 import { createHash } from "node:crypto";
 import type { TaskOptions } from "../client/options/task_options.ts";
-import { sessionOf, withoutOptions } from "../client/submitter.ts";
+import { sessionOf } from "../client/submitter.ts";
 import type { Job } from "../collection/job.ts";
 import type { Piece } from "../collection/tasks/contract.ts";
 import { wrongArgument } from "../internal/errors.ts";
@@ -62,6 +62,7 @@ export async function withLimitedStep(
     counts: stage.counts,
     mayHaveFewer: stage.mayHaveFewer,
     slicesAtOnce,
+    limitedStep: label,
   };
 }
 
@@ -90,10 +91,7 @@ function openSlices({ rate, concurrency }: TaskLimit, calls: number): number {
 /** @param fn Identifies the step's function. */
 function taskOptions(job: Job, fn: string, limit: TaskLimit, slicesAtOnce: number): TaskOptions {
   const { rate, concurrency } = job.passOptions;
-  const annotations = {
-    ...withoutOptions(job.submitter, ["annotations"])[1].annotations,
-    [CALL_LIMIT]: limit,
-  };
+  const annotations = { [CALL_LIMIT]: limit };
   if (rate !== undefined || concurrency !== undefined) {
     return { annotations, concurrency: Math.min(concurrency ?? Infinity, slicesAtOnce) };
   }

@@ -2,6 +2,7 @@
 
 import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Job } from "../collection/job.ts";
+import { checkStepCount } from "../collection/step_limit.ts";
 import { shared, type Stage } from "./stages.ts";
 
 /** How a Bag is made. */
@@ -20,9 +21,11 @@ export interface Plan {
  * Returns the last stage of a plan. A Bag that is used twice, as in a self-join, gets tasks of its own: its
  * steps would otherwise run in the tasks of each use.
  *
- * @throws {TypeError} If the job has a cache, and one of its Bags does not state `pure`.
+ * @throws {TypeError} If it has too many steps; or if the job has a cache, and one of its Bags does not state
+ * `pure`.
  */
 export function lastStage(job: Job, last: Plan): Promise<Stage> {
+  checkStepCount("Bag", last);
   const uses = new Map<Plan, number>([[last, 1]]);
   // The loop also visits the plans that it adds.
   for (const { inputs, pure, showsPartitions = false } of uses.keys()) {

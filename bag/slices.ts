@@ -17,7 +17,10 @@ const SLICE_BYTES = 1024 * 1024;
 /** Maximum number of slices of one partition, which bounds the size of the graph. */
 const SLICES_MAX = 1000;
 
-/** A partition whose rows are ready, and their number. */
+/**
+ * A partition whose rows are ready, and their number. If it is computed again with another number, its last
+ * slice has the rest: batches are then not full, but no row is lost.
+ */
 interface Counted extends Count {
   readonly pieces: readonly LaterPiece[];
   /** If it lacks failed rows, which the job has reported: a hash of the rows that it has. */
@@ -34,11 +37,10 @@ export async function sliced(job: Job, stage: Stage, batchSize: number | undefin
   const parts = await counted(job, stage, batchSize !== undefined);
   const cut = cutter();
   if (batchSize === undefined) {
-    if (stage.slicesAtOnce !== undefined && stage.counts !== undefined) return stageFrom(stage, parts);
-    return stageFrom(
-      stage,
-      parts.flatMap((part) => cut([part], sliceRowsOf(part))),
-    );
+    const isCounted = stage.counts !== undefined;
+    const areSlices = isCounted && stage.slicesAtOnce !== undefined;
+    const slices = areSlices ? parts : parts.flatMap((part) => cut([part], sliceRowsOf(part)));
+    return { ...stageFrom(stage, slices), mayHaveFewer: isCounted && stage.mayHaveFewer };
   }
   const largest = parts.reduce((a, b) => b.rows > a.rows ? b : a);
   return stageFrom(stage, cut(parts, roundedUp(sliceRowsOf(largest), batchSize)));
@@ -64,7 +66,11 @@ async function counted(job: Job, stage: Stage, needsExact: boolean): Promise<Cou
   }
   job.hold(job.sharedTasks.splice(0));
   const pieces = job.submit(passes<Piece>(job, await inBlocks(job, stage), "slices", { kind: "piece" }));
-  const count = taskFunction("countRows", { name: "countRows", shared: undefined, options: MOVING });
+  // Only a pure Bag's slices can be cached, for which they must be rid of their failed rows. Otherwise those
+  // travel on with the others, so that the program has seen nothing yet if a partition is lost.
+  const takesFailures = stage.isPure === true;
+  const options = { ...MOVING, annotations: job.annotationsFor("", takesFailures ? "rows" : "hint") };
+  const count = taskFunction("countRows", { name: "countRows", shared: takesFailures, options });
   const found = await job.run(pieces.map((piece) => count(piece)), true);
   const parts = found.map((output, i) => ({ ...job.valueOf(output), pieces: pieces.slice(i, i + 1) }));
   await job.failedRows.report();
@@ -117,6 +123,6 @@ function stageFrom(stage: Stage, slices: readonly Counted[]): Stage {
     ...stageOf("slices", slices.map(({ pieces }) => ({ pieces }))),
     isPure: stage.isPure === true,
     counts: slices.map(({ rows, bytes }) => ({ rows, bytes })),
-    mayHaveFewer: stage.mayHaveFewer,
+    limitedStep: stage.limitedStep,
   };
 }

@@ -57,6 +57,8 @@ export interface Stage {
    * Set if the partitions are the slices of a limited step: how many must be open to use all of its limit.
    */
   readonly slicesAtOnce?: number | undefined;
+  /** Set if the rows come straight from a limited step: its label. The next pass compares them for it. */
+  readonly limitedStep?: string | undefined;
   /** At least one. */
   readonly partitions: readonly Partition<LaterPiece>[];
 }
@@ -174,12 +176,17 @@ export function namedPass<R>(
   const counted = settings.steps.filter((_, i) => steps[i]?.kind !== "lookUp").map(({ label }) => label);
   const titles = settings.start === undefined ? counted : [settings.start, ...counted];
   job.progress.describe(name, titles.length > 0 ? titles : [title]);
+  const names = [stage.limitedStep ?? stage.name, ...settings.steps.map(({ label }) => label), title];
+  const annotations = {
+    ...job.annotationsFor(joinLabels([...new Set(names)]), end.kind === "write" ? "written" : "rows"),
+    ...options.annotations,
+  };
   const run = taskFunction("runPass", {
     name,
     label,
     shared: { start, steps, end },
     settings,
-    options: { ...job.passOptions, ...isPure === false && { pure: false }, ...options },
+    options: { ...job.passOptions, ...isPure === false && { pure: false }, ...options, annotations },
   });
   const usesIndex = end.kind === "write" || end.kind === "run" ||
     steps.some(({ kind }) => kind === "mapPartitions");
@@ -278,6 +285,7 @@ export async function concatenated(job: Job, stages: readonly Stage[]): Promise<
   }
   return {
     ...stageOf("concat", partitions.flat()),
+    limitedStep: stages.flatMap(({ limitedStep }) => limitedStep ?? []).join(", ") || undefined,
     slicesAtOnce: areSliced ? Math.max(...atOnce) : undefined,
   };
 }

@@ -25,7 +25,8 @@ function writeTasks(job: Job, stage: Stage, destination: Destination): Delayed<O
   const end = { kind: "write", destination } as const;
   if (!job.isCached && stage.slicesAtOnce === undefined) return passes(job, stage, "write", end, IMPURE);
   const shared = { start: { kind: "rows" }, steps: [], end } as const;
-  const write = taskFunction("runPass", { name: "write", shared, settings: { steps: [] }, options: IMPURE });
+  const options = { ...IMPURE, annotations: job.annotationsFor("", "written") };
+  const write = taskFunction("runPass", { name: "write", shared, settings: { steps: [] }, options });
   return piecesInPartitions(job, stage, "rows").map((pieces, index) =>
     write({ pieces, index }) as Delayed<Output<Part>>
   );

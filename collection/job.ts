@@ -9,6 +9,7 @@ import { withoutOptions } from "../client/submitter.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Validators } from "../runtime/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
+import { HINT, STEPS } from "../protocol/messages/types/collection_tasks.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Source } from "../formats/common/format.ts";
 import { FailedRows } from "./failed_rows.ts";
@@ -67,6 +68,9 @@ const RATIONING = ["rate", "concurrency", "limitName", "resources"] as const;
 /** How long a failed job waits for its clean-up, in milliseconds. The next writer does what is left. */
 const CLEAN_UP_MS = 5000;
 
+/** What becomes of the result of a task; see {@linkcode Job.annotationsFor}. */
+export type ResultUse = "rows" | "hint" | "written";
+
 type SourcePack = Pack & { readonly source: Source };
 
 /** A run of a collection. Disposing of it releases its results, and so cancels its unfinished tasks. */
@@ -89,6 +93,8 @@ export class Job implements Disposable {
   /** Submits with the options that all tasks have. */
   readonly submitter: Submitter;
   readonly #options: JobOptions;
+  /** The user's annotations. */
+  readonly #annotations: TaskOptions["annotations"];
   readonly #planned = new Map<Source, Promise<Planned>>();
   /** The packs into which oversized packs have been cut, by the id of those. */
   readonly #cuts = new Map<string, readonly Pack[]>();
@@ -96,7 +102,10 @@ export class Job implements Disposable {
   readonly #skipped = new Map<string, Skipped[string]>();
 
   constructor(submitter: Submitter, options: JobOptions) {
-    [this.submitter, this.passOptions] = withoutOptions(submitter, RATIONING);
+    const [plain, passOptions] = withoutOptions(submitter, RATIONING);
+    this.passOptions = passOptions;
+    this.#annotations = withoutOptions(submitter, ["annotations"])[1].annotations;
+    this.submitter = plain.with({ annotations: this.annotationsFor("") });
     const [, { cache, rate, timeout }] = withoutOptions(submitter, ["cache", "rate", "timeout"]);
     this.isCached = Boolean(cache);
     // With a cache, a new file would otherwise change the partitions of all files after it.
@@ -104,6 +113,21 @@ export class Job implements Disposable {
     this.#options = options;
     this.storage = new SharedStorage(submitter, options.signal);
     this.progress = new JobProgress(options.progress ?? false, options.signal);
+  }
+
+  /**
+   * Returns the annotations of a task. Without them, a task counts as one that only moves rows.
+   *
+   * @param steps The user's steps that it runs, as errors name them.
+   * @param use What becomes of its rows. A `hint` only decides how later rows are divided among tasks. Rows
+   * that a task has `written` can't be taken back if one of its inputs changes.
+   */
+  annotationsFor(steps: string, use: ResultUse = "rows"): Readonly<Record<string, unknown>> {
+    return {
+      ...this.#annotations,
+      ...use !== "written" && { [STEPS]: steps },
+      ...use === "hint" && { [HINT]: true },
+    };
   }
 
   /**

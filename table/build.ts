@@ -9,13 +9,17 @@ import { gathered, hashed, partitionsFor, ranged, runsBySize } from "./exchanges
 import { join } from "./joins.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOf, lengthOf, sliceOf, type Stage, type Stages, type Stored, withClauses } from "./stages.ts";
+import { comparedRows } from "./tasks/common/comparison.ts";
 import type { Derived, JoinKind, Work } from "./tasks/common/contract.ts";
+import { applied } from "./tasks/common/sql_text.ts";
 
 const MIB = 1024 * 1024;
 /** Small splits share a partition of up to this size, while at least this many partitions remain. */
 const PACKING = { bytes: 32 * MIB, partitions: 8 };
 /** A larger split, such as a gzip file or a row group, is cut into blocks. */
 const UNCUT_BYTES_MAX = 4 * PACKING.bytes;
+/** The steps of one query. Each nests one or two subqueries, and DuckDB refuses a depth of 1,000. */
+const QUERY_STEPS_MAX = 200;
 
 /** Returns the stage that has the result of a query. */
 export async function lastStage(query: CheckedQuery): Promise<Stage> {
@@ -26,14 +30,37 @@ export async function lastStage(query: CheckedQuery): Promise<Stage> {
     const node = nodes[index] as Node;
     if (!shared.has(index)) {
       const inputs: Stage[] = [];
-      for (const input of node.inputs) inputs.push(await build(input));
+      for (const input of node.inputs) {
+        const stage = await build(input);
+        inputs.push(hidesChanges(node) ? withRowsCompared(stage, nodes[input] as Node) : stage);
+      }
+      stages.approximate = node.inputs.flatMap((input) => (nodes[input] as Node).step.approximate);
       const stage = await stageOf(query, node, inputs);
-      if ((readers.get(index)?.length ?? 0) < 2) return stage;
+      stages.approximate = node.step.approximate;
+      const isLong = stage.branches.some(({ names }) => names.length >= QUERY_STEPS_MAX);
+      if ((readers.get(index)?.length ?? 0) < 2) {
+        return isLong ? await stages.measured(stage, "steps") : stage;
+      }
       shared.set(index, (await stages.measured(stage, "shared")).stored);
     }
     return stages.readingStored("shared", shared.get(index) ?? []);
   };
   return await build(nodes.length - 1);
+}
+
+/** Whether a node may turn exact columns into ones that are not compared after a recomputation. */
+function hidesChanges({ step, operator: { kind } }: Node): boolean {
+  return step.kind === "groups" || (step.approximate.length > 0 && (kind === "select" || kind === "concat"));
+}
+
+/** Makes the tasks that run `derive` add the rows of `node`, which are those of `stage`, to their checksums. */
+function withRowsCompared(stage: Stage, { step: { schema, approximate } }: Node): Stage {
+  const branches = stage.branches.map((branch) =>
+    branch.functions.length === 0
+      ? branch
+      : { ...branch, sql: applied(branch.sql, comparedRows(schema, approximate)) }
+  );
+  return { ...stage, branches };
 }
 
 async function stageOf(query: CheckedQuery, node: Node, inputs: readonly Stage[]): Promise<Stage> {
@@ -135,7 +162,7 @@ async function limited(stages: Stages, input: Stage, count: number): Promise<Sta
   let left = count;
   do {
     const next = sliceOf(held, stored.length, 2 * stored.length + 1);
-    for (const one of (await stages.measured(first(next, left), "limit")).stored) {
+    for (const one of (await stages.measured(first(next, left), "limit", true, "rows")).stored) {
       if (stored.length === 0 || left > 0) stored.push(one);
       left -= Math.min(one.rows, left);
     }

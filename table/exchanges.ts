@@ -69,7 +69,7 @@ export function hashed(stages: Stages, stage: Stage, name: string, keys: Schema,
   if (keys.length === 0 || count === 1) return gathered(stages, stage, name);
   // DuckDB's hash tables use the low bits of the same hash, so those must not be equal within a partition.
   const target = `hash(hash(${keys.map(({ name }) => name).join(", ")})) % ${count}`;
-  return shuffled(stages, stage, name, { target, keys, count });
+  return shuffled(stages, stage, name, { target, count });
 }
 
 /**
@@ -84,8 +84,9 @@ export async function ranged(stages: Stages, stage: Stage, key: string, count: n
     `select * using sample reservoir(${size} rows) repeatable (1)`,
     `select left(hex(${key}), ${SAMPLE_DIGITS}) as key`,
   ]);
+  const annotations = stages.job.annotationsFor("sort", "hint");
   const outputs = await stages.job.run(
-    stages.passes<Output<{ key: string }[]>>(sample, "sample", { kind: "rows" }),
+    stages.passes<Output<{ key: string }[]>>(sample, "sample", { kind: "rows" }, { annotations }),
     true,
   );
   const samples = outputs.flatMap(({ value }, i) =>
@@ -103,7 +104,6 @@ export async function ranged(stages: Stages, stage: Stage, key: string, count: n
   return shuffled(stages, stage, "sort", {
     key,
     target: search(0, bounds.length),
-    keys: [],
     count: bounds.length + 1,
   });
 }
@@ -125,8 +125,6 @@ interface Route {
   readonly key?: string;
   /** The expression for the number of a row's new partition. */
   readonly target: string;
-  /** What must be the same if a task runs again. */
-  readonly keys: Schema;
   readonly count: number;
 }
 
@@ -134,7 +132,7 @@ function shuffled(
   stages: Stages,
   given: Stage,
   name: string,
-  { key = "0", target, keys, count }: Route,
+  { key = "0", target, count }: Route,
 ): Stage {
   const format = { kind: "pieces" } as const;
   // Each task makes a piece for each range, so small partitions share a task.
@@ -146,11 +144,11 @@ function shuffled(
   ]);
   const middle = stages.reading("shuffle", format, [], 0).branches[0] as Branch;
   const [input = ""] = Object.keys(middle.formats);
-  const regroup = stages.passFunction<Piece[]>(middle, "shuffle", { kind: "divide", keys: [] }, MOVING);
+  const regroup = stages.passFunction<Piece[]>(middle, "shuffle", { kind: "divide" }, MOVING);
   const pieces = shuffleInRounds<Piece>(
     lengthOf(stage),
     count,
-    (bounds) => stages.passes(stage, "shuffle", { kind: "divide", keys }, {}, bounds),
+    (bounds) => stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds),
     ({ pieces, bounds }): Delayed<Piece[]> =>
       regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
   );

@@ -2,6 +2,7 @@
 
 import { pureNotStated } from "../client/submit/content_keys.ts";
 import type { Job } from "../collection/job.ts";
+import { checkStepCount } from "../collection/step_limit.ts";
 import type { Pack } from "../collection/tasks/contract.ts";
 import { toBytes } from "../collection/tasks/pieces.ts";
 import type { Source } from "../formats/common/format.ts";
@@ -53,9 +54,10 @@ export interface CheckedQuery {
  * Lists the files of a plan, and has a worker check it.
  *
  * @param method The method that runs the job, for errors.
- * @throws {TypeError} If the query is refused.
+ * @throws {TypeError} If the query is refused, or has too many steps.
  */
 export async function checkQuery(job: Job, last: Plan, method: string, use: Use): Promise<CheckedQuery> {
+  checkStepCount("Table", last);
   const uses = usesOf(last);
   const origins = uses.filter(({ inputs }) => inputs.length === 0).map(({ plan }) => plan);
   if (job.isCached && origins.some(({ pure }) => pure === undefined)) throw pureNotStated("a Table");

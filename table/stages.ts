@@ -8,7 +8,7 @@ import type { Future } from "../client/futures/future.ts";
 import type { Delayed } from "../client/graph/delayed.ts";
 import { delayedIn } from "../client/graph/graph.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
-import type { Job } from "../collection/job.ts";
+import type { Job, ResultUse } from "../collection/job.ts";
 import { MOVING } from "../collection/shuffle.ts";
 import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
 import type {
@@ -107,6 +107,8 @@ export class Stages {
   readonly job: Job;
   /** Whether a Table of the job is not `pure`. Its tasks then aren't either, whatever the job's options. */
   isImpure = false;
+  /** The approximate columns of the stages that get their tasks next, which are not compared after a loss. */
+  approximate: readonly string[] = [];
   readonly #values: Values;
   #inputs = 0;
 
@@ -150,11 +152,17 @@ export class Stages {
     const values = Object.fromEntries(Object.entries(this.#values).filter(([name]) => used.has(name)));
     const [prefix, label] = [`${names[0]}_${name}`, joinLabels([...new Set([...names, name])])];
     this.job.progress.describe(prefix, [label]);
+    const derived = functions.map(({ column }) => `derive(${JSON.stringify(column.name)})`);
+    const steps = derived.length > 0 ? joinLabels(derived) : label;
+    const annotations = {
+      ...this.job.annotationsFor(steps, "destination" in end ? "written" : "rows"),
+      ...options.annotations,
+    };
     const run = tableTask("runPass", {
       name: prefix,
       label,
-      shared: { sql, formats, values, functions, end },
-      options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options },
+      shared: { sql, formats, values, functions, end, approximate: this.approximate },
+      options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options, annotations },
     });
     return (data, more) => run({ data, ...more } as PassInput) as Delayed<R>;
   }
@@ -180,14 +188,17 @@ export class Stages {
    * Computes the partitions of a stage, and returns a stage that knows their sizes.
    *
    * @param isPreparation Whether the job goes on afterwards.
+   * @param use What becomes of the sizes. As a `hint`, they are wrong if lost rows come out different.
    */
   async measured(
     stage: Stage,
     name: string,
     isPreparation = true,
+    use: ResultUse = "hint",
   ): Promise<Stage & { readonly stored: readonly Stored[] }> {
     if (stage.stored !== undefined) return { ...stage, stored: stage.stored };
-    const sizeOf = tableTask("sizeOf", { name: "measure", shared: undefined, options: MOVING });
+    const options = { ...MOVING, annotations: this.job.annotationsFor("", use) };
+    const sizeOf = tableTask("sizeOf", { name: "measure", shared: undefined, options });
     const tasks = this.passes<Piece>(stage, name, { kind: "piece" });
     const futures = this.job.submit<unknown>([...tasks, ...tasks.map((task) => sizeOf(task))]);
     this.job.release(stage.owned);

@@ -259,7 +259,7 @@ export class Table implements AsyncIterable<Row> {
    * result, and computed again if their worker is lost.
    */
   async persist(options: JobOptions = {}): Promise<PersistedTable> {
-    const { stored, schema, history, isImpure } = await this.#run(
+    const { stored, result: { schema, approximate }, history, isImpure } = await this.#run(
       "persist",
       options,
       AS_TABLE,
@@ -275,7 +275,7 @@ export class Table implements AsyncIterable<Row> {
         stages.job.disown(stored.map(({ piece }) => piece));
         return {
           stored,
-          schema: resultOf(query).schema,
+          result: resultOf(query),
           history: stages.job.history,
           isImpure: stages.isImpure,
         };
@@ -288,7 +288,7 @@ export class Table implements AsyncIterable<Row> {
     };
     const table = newTable(this.#submitter, {
       method: "persisted",
-      origin: () => ({ kind: "given", schema }),
+      origin: () => ({ kind: "given", schema, approximate }),
       build(stages) {
         if (isReleased) throw wrongArgument("Cannot run a Table whose persisted rows have been released");
         stages.job.inherit(history);

@@ -57,13 +57,12 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
       return await sortedRun(batches, end, context);
     case "table": {
       const buckets = await bucketsByKey(batches, end, 1);
-      return compareBy(buckets.checksum, pieceOf([...context.notesFor(0), ...buckets.finish()]));
+      return pieceOf([...context.notesFor(0), ...buckets.finish()]);
     }
     case "shuffle": {
       const count = end.bounds.at(-1) ?? 1;
       const buckets = await bucketsByKey(batches, end, count);
-      const chunks = [...context.notesForAll(count), ...buckets.finish()];
-      return compareBy(buckets.checksum, packPieces(chunks, end.bounds));
+      return packPieces([...context.notesForAll(count), ...buckets.finish()], end.bounds);
     }
   }
 }
@@ -73,7 +72,7 @@ async function bucketsByKey(batches: Batches, keying: Keying, count: number): Pr
   const { key = (row) => row, reduce } = keying;
   if (reduce === undefined) {
     const buckets = new Buckets(count, false);
-    for await (const batch of batches) for (const row of batch) buckets.add(key(row), row, 1);
+    for await (const batch of batches) for (const row of batch) buckets.add(key(row), row);
     return buckets;
   }
   const index = new KeyIndex();
@@ -81,7 +80,7 @@ async function bucketsByKey(batches: Batches, keying: Keying, count: number): Pr
     ? { values: await firsts(batches, key, index) }
     : await folds(batches, key, index, reduce);
   const buckets = new Buckets(count, suspect);
-  values.forEach((value, number) => buckets.add(index.keys[number], value, index.counts[number] ?? 0));
+  values.forEach((value, number) => buckets.add(index.keys[number], value));
   return buckets;
 }
 
@@ -116,11 +115,6 @@ async function folds(
 
 /** Collects rows by the partition of their key, and serializes each batch as soon as it is full. */
 class Buckets {
-  /**
-   * Depends on how many rows each key has, and not on their order or contents. So rows with a timestamp count
-   * as unchanged, but so do rows that have only swapped their keys.
-   */
-  checksum = 0;
   readonly #count: number;
   readonly #isSuspect: boolean;
   readonly #open: ({ keys: unknown[]; rows: unknown[] } | undefined)[];
@@ -132,11 +126,8 @@ class Buckets {
     this.#open = Array.from({ length: count });
   }
 
-  /** Adds a row that stands for `weight` rows of the input. */
-  add(key: unknown, row: unknown, weight: number): void { // hot: per row
-    const hash = hashOf(key);
-    this.checksum = (this.checksum + Math.imul(hash | 1, weight)) | 0;
-    const target = hash % this.#count;
+  add(key: unknown, row: unknown): void { // hot: per row
+    const target = hashOf(key) % this.#count;
     const batch = this.#open[target] ??= { keys: [], rows: [] };
     batch.keys.push(key);
     if (batch.rows.push(row) >= BATCH_ROWS) this.#flush(target);

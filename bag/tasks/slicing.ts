@@ -6,12 +6,16 @@ import { type Chunk, chunksIn, chunksOfRows, pieceOf } from "../../collection/ta
 import { sliceOf } from "../../formats/common/row_places.ts";
 import { type BagOutput, PassContext } from "./pass_context.ts";
 
-/** Returns the size of a piece with its notes; and if it lacks failed rows, a hash of those that it has. */
+/**
+ * Returns the size of a piece with its notes.
+ *
+ * @param takesFailures Whether to return its failed rows too, and then a hash of the rows that it has.
+ */
 export function countRows(
-  _: undefined,
+  takesFailures: boolean,
   piece: Piece,
 ): BagOutput<{ rows: number; bytes: number; digest?: string }> {
-  const [context, hash] = [new PassContext(), createHash("sha256")];
+  const [context, hash] = [new PassContext({}, takesFailures), createHash("sha256")];
   const size = { rows: 0, bytes: 0 };
   for (const { bytes } of chunksIn([piece])) {
     const { length } = context.decode(bytes).rows;

@@ -20,8 +20,6 @@ import {
   toBytes,
 } from "../../collection/tasks/pieces.ts";
 import { sum } from "../../internal/sum.ts";
-import { compareBy } from "../../protocol/values/serialize.ts";
-import { hashOf } from "./keys.ts";
 import type { Batches, End } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
 import { type Comparable, comparableOf, compareKeys } from "./sort_keys.ts";
@@ -54,12 +52,9 @@ export async function sortedRun(
   context: PassContext,
 ): Promise<[samples: Piece, run: Piece]> {
   const [keys, rows]: [Comparable[], unknown[]] = [[], []];
-  let checksum = 0;
   for await (const batch of batches) {
     for (let i = 0; i < batch.length; i++) { // hot: per row
-      const own = comparableOf(key(batch[i]));
-      checksum = (checksum + (checksumOf(own) | 1)) | 0;
-      keys.push(own);
+      keys.push(comparableOf(key(batch[i])));
       rows.push(batch[i]);
     }
   }
@@ -90,7 +85,7 @@ export async function sortedRun(
     ...omissions !== undefined && { omissions },
   });
   const sampled: Samples = { rows: order.length, ranks };
-  return compareBy(checksum, [toBytes(sampled, "keys"), pieceOf([head, ...chunks])]);
+  return [toBytes(sampled, "keys"), pieceOf([head, ...chunks])];
 }
 
 /** Returns the first rank of each new partition but the first, so that they get about equally many rows. */
@@ -167,16 +162,6 @@ function orderOf(keys: readonly Comparable[], sign: number): number[] {
   return keys.map((_, i) => i).sort((a, b) =>
     compareKeys(keys[a] as Comparable, keys[b] as Comparable, sign)
   );
-}
-
-const float = new Float64Array(1);
-const floatBits = new Int32Array(float.buffer);
-
-/** Hashes a number by its bits, because `hashOf` would turn a fraction into text. */
-function checksumOf(key: Comparable): number { // hot: per row
-  if (typeof key !== "number") return hashOf(key);
-  float[0] = key;
-  return hashOf(hashOf(floatBits[0]) ^ floatBits[1] as number);
 }
 
 function compareRanks(a: Rank, b: Rank, sign: number): number {

@@ -15,29 +15,35 @@ export function runPass(pass: Pass, input: PassInput): Promise<unknown> {
     taskMemory.reserve(bytes, () => `the DuckDB of a Table needs ${bytesText(bytes)}`);
     const table = session.newName();
     let inputs = new Inputs(session, true);
+    let checksum: number;
     try {
-      await computeRows(session, pass, input, inputs, table);
+      checksum = await computeRows(session, pass, input, inputs, table);
     } catch (error) {
       if (!(error instanceof QueryError && inputs.parsesText)) throw error;
       // The Bag's reader skips a bad row, or names its line. Any other error will come again.
-      await computeRows(session, pass, input, inputs = new Inputs(session, false), table);
+      checksum = await computeRows(session, pass, input, inputs = new Inputs(session, false), table);
     }
-    return await endPass(session, table, pass.end, input, inputs.skipped);
+    return await endPass(session, table, pass, input, inputs.skipped, checksum);
   });
 }
 
-/** Stores the result of a pass's query as a temporary table, which DuckDB can spill. */
+/**
+ * Stores the result of a pass's query as a temporary table, which DuckDB can spill. Returns the checksum from
+ * `withFunctions`.
+ */
 async function computeRows(
   session: Session,
   { sql, formats, functions }: Pass,
   { data }: PassInput,
   inputs: Inputs,
   table: string,
-): Promise<void> {
+): Promise<number> {
   const views: string[] = [];
   for (const [name, format] of Object.entries(formats)) {
     views.push(`${name} as not materialized (${await inputs.query(format, data[name] ?? [])})`);
   }
   const statement = `create temp table ${table} as with ${views.join(", ")} ${sql}`;
-  await withFunctions(session, functions, () => session.rows(statement)).finally(() => inputs.checkFiles());
+  return await withFunctions(session, functions, () => session.rows(statement)).finally(() =>
+    inputs.checkFiles()
+  );
 }

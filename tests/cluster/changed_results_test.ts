@@ -1,9 +1,10 @@
 /** One Future has one value, also if its result is lost and its function is not deterministic. */
 
-import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { from } from "../../bag.ts";
-import { delayed, type Future, TaskError, wait } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { type Bag, from } from "../../bag.ts";
+import { delayed, type Future, type Submitter, TaskError, wait } from "../../mod.ts";
 import { simulate, TestCluster } from "../../testing.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Counts the runs of `draw`; simulated tasks share `globalThis` with the test. */
@@ -119,19 +120,41 @@ Deno.test("Real workers notice that a typed array has changed in a few bytes", a
 const IDS = Array.from({ length: 400 }, (_, i) => i);
 const WORKER_DEATHS = { runs: 40, nWorkers: 3, faults: { kinds: ["kill"], every: "1s" } } as const;
 
-Deno.test("A groupBy by a random key has each row once, or fails", async () => {
-  let failures = 0;
-  await simulate(async ({ client }) => {
-    const groups = from(client, IDS, { partitions: 8 }).groupBy(() => Math.floor(Math.random() * 20));
-    try {
-      assertEquals((await groups.toArray()).flatMap(([, rows]) => rows).sort((a, b) => a - b), IDS);
-    } catch (error) {
-      if (!(error instanceof TaskError && error.code === "RESULT_CHANGED")) throw error;
-      failures++;
-    }
-  }, WORKER_DEATHS);
-  assertNotEquals(failures, 0);
-});
+/** Deals rows at random into equal groups, so that each run gives the same keys, each as often. */
+function deal(ids: number[]) {
+  return ids.map((id) => ({ id, order: Math.random() })).sort((a, b) => a.order - b.order)
+    .map(({ id }, i) => ({ id, fold: i % 10 }));
+}
+
+type Dealt = Bag<ReturnType<typeof deal>[number]>;
+const FOLDS = Array.from({ length: 10 }, (_, fold) => fold);
+const SHUFFLES: Record<string, (rows: Dealt, client: Submitter) => Bag<number>> = {
+  "groupBy a random key": (rows) =>
+    rows.groupBy(() => Math.floor(Math.random() * 20)).flatMap(([, group]) => group.map(({ id }) => id)),
+  groupBy: (rows) => rows.groupBy(({ fold }) => fold).flatMap(([, group]) => group.map(({ id }) => id)),
+  reduceBy: (rows) =>
+    rows.reduceBy(({ fold }) => fold, (ids, { id }) => [...ids, id], [] as number[], (a, b) => [...a, ...b])
+      .flatMap(([, ids]) => ids),
+  sortBy: (rows) => rows.sortBy(({ fold }) => fold).map(({ id }) => id),
+  join: (rows, client) =>
+    rows.join(from(client, FOLDS, { partitions: 2 }), ({ fold }) => fold, (fold) => fold)
+      .map(([{ id }]) => id),
+  "join with one partition": (rows, client) =>
+    from(client, FOLDS, { partitions: 5 }).join(rows.repartition(1), (fold) => fold, ({ fold }) => fold)
+      .map(([, { id }]) => id),
+  repartition: (rows) => rows.repartition(20).map(({ id }) => id),
+  "slices in batches": (rows) =>
+    rows.map((row) => row, { concurrency: 50 }).mapBatches((all) => all.map(({ id }) => id), { size: 70 }),
+};
+
+for (const [name, shuffle] of gateSample(Object.entries(SHUFFLES), 3)) {
+  Deno.test(`Rows in a random order come once out of ${name}, whenever workers die`, async () => {
+    await simulate(async ({ client }) => {
+      const ids = await shuffle(from(client, IDS, { partitions: 8 }).mapPartitions(deal), client).toArray();
+      assertEquals(ids.sort((a, b) => a - b), IDS);
+    }, { ...WORKER_DEATHS, runs: 12 });
+  });
+}
 
 Deno.test("A groupBy of rows with random fields recovers", async () => {
   await simulate(async ({ client }) => {

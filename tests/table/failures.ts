@@ -4,7 +4,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { from } from "../../bag.ts";
-import { currentTask, type Submitter } from "../../mod.ts";
+import type { Submitter } from "../../mod.ts";
 import { fromBag, readCsv, sql } from "../../table.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
@@ -77,25 +77,6 @@ Deno.test("Cancelling a Table's job interrupts its query, and keeps the thread",
   await rejected;
   assertEquals(await threadId(), before);
   assertEquals(scratchFiles(`${folder.path}/scratch`), []);
-});
-
-Deno.test("A recomputed partition of a Table may have another order and rounding, but not other rows", async () => {
-  for (const [change, isSame] of [["order and rounding", true], ["values", false]] as const) {
-    using folder = new Folder();
-    await using cluster = await startCluster({ nWorkers: 1 });
-    const path = folder.file("in.csv", "n\n1\n2\n3\n");
-    const first = cluster.workers[0]?.address;
-    using kept = await readCsv(cluster.client, path, { columns: { n: "bigint" } })
-      .derive("x", "number", ["n"], (n: bigint) => currentTask().worker === first ? Number(n) : -Number(n))
-      .sort({ x: "asc" })
-      .select({ n: isSame ? "n" : "x::bigint", total: "1 + x * 1e-15" })
-      .persist();
-    assertEquals(await kept.count(), 3);
-    await cluster.addWorker();
-    await cluster.workers[0]?.close();
-    if (isSame) assertEquals(await kept.select("n").toArray(), [{ n: 3n }, { n: 2n }, { n: 1n }], change);
-    else assertEquals(await kept.count().catch((error) => error.code), "RESULT_CHANGED");
-  }
 });
 
 Deno.test("A Table resumes from a cache", async () => {

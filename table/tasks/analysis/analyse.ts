@@ -10,6 +10,7 @@ import type { Type } from "../engine/duckdb.ts";
 import { QueryError, type Session, withSession } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { checkAggregate } from "./aggregates.ts";
+import { approximateColumns } from "./approximate.ts";
 import { type Checked, checkNames, columnsNamed, type Condition, describe, plainNames } from "./checked.ts";
 import { checkConcat, checkJoin, checkLimit } from "./combinations.ts";
 import { Refusal } from "./formulas.ts";
@@ -116,6 +117,11 @@ async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): P
   const needs = nodes.map(() => new Set<string>());
   /** For each node: the conditions of each node that reads it. */
   const conditions = nodes.map((): (readonly Condition[])[] => []);
+  const approximate: (readonly string[])[] = [];
+  for (const [index, { operator, inputs }] of nodes.entries()) {
+    const ofInputs = inputs.flatMap((input) => approximate[input] ?? []);
+    approximate.push(await approximateColumns(operator, checked[index] as Checked, ofInputs));
+  }
   const steps: Step[] = [];
   for (let index = nodes.length - 1; index >= 0; index--) {
     const { schema, passes, conditions: own = [], plan } = checked[index] as Checked;
@@ -123,7 +129,12 @@ async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): P
     const [first = [], second] = conditions[index] ?? [];
     const later = second === undefined ? first : [];
     const planned = await plan(wanted, later);
-    steps[index] = { ...planned.work, schema: wanted, description: planned.description };
+    steps[index] = {
+      ...planned.work,
+      schema: wanted,
+      approximate: approximate[index] ?? [],
+      description: planned.description,
+    };
     nodes[index]?.inputs.forEach((input, side) => {
       for (const name of planned.needs[side] ?? []) needs[input]?.add(folded(name));
       const mayPass = ({ columns }: Condition) =>

@@ -39,7 +39,7 @@ export type Direction = `${"asc" | "desc"}${"" | " nulls first" | " nulls last"}
 /** What makes a Table from files, or from other Tables. */
 export type Operator =
   | { readonly kind: "files"; readonly source: Hidden; readonly packs: readonly Hidden[] }
-  | { readonly kind: "given"; readonly schema: Schema }
+  | { readonly kind: "given"; readonly schema: Schema; readonly approximate?: readonly string[] }
   | { readonly kind: "filter"; readonly condition: Formula }
   | { readonly kind: "select"; readonly columns: readonly Assignment[]; readonly keepsOthers: boolean }
   | { readonly kind: "derive"; readonly column: Column; readonly inputs: readonly Formula[] }
@@ -103,6 +103,8 @@ export type Work =
 export type Step = Work & {
   /** The columns that later steps need. */
   readonly schema: Schema;
+  /** The folded names of the columns that depend on the order of rows; see `analysis/approximate.ts`. */
+  readonly approximate: readonly string[];
   /** For `explain`. */
   readonly description: string;
 };
@@ -155,10 +157,8 @@ export type InputData = readonly (Piece | Pack | BagPiece | string)[];
 export type End =
   | { readonly kind: "rows" } // an Output of an array
   | { readonly kind: "piece" | "bag" } // a Piece; a piece of a Bag
-  /**
-   * A Piece for each range between `bounds`, by the column `TARGET`. A recomputed one has the same `keys`.
-   */
-  | { readonly kind: "divide"; readonly keys: Schema }
+  /** A Piece for each range between `bounds`, by the column `TARGET`. */
+  | { readonly kind: "divide" }
   /** An Output of a Part. For a single file, it only stores the rows, which `merge` then writes. */
   | { readonly kind: "write"; readonly destination: Destination }
   | { readonly kind: "merge"; readonly destination: Destination }; // a Part
@@ -171,6 +171,8 @@ export interface Pass {
   readonly values: Values;
   readonly functions: readonly Derived[];
   readonly end: End;
+  /** The folded names of the columns that are not compared after a recomputation. */
+  readonly approximate: readonly string[];
 }
 
 /** The argument of a task. */

@@ -3,8 +3,9 @@
 import { sum } from "../../../internal/sum.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { taskMemory } from "../../../runtime/memory/task_memory.ts";
-import type { Piece, Schema, Size } from "../common/contract.ts";
-import { identifier, typeHas } from "../common/sql_text.ts";
+import { rowHash } from "../common/comparison.ts";
+import type { Piece, Size } from "../common/contract.ts";
+import { identifier } from "../common/sql_text.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -17,33 +18,29 @@ const VALUE_BYTES = 8;
 
 /** What a pass finds out about some of its rows. */
 export interface Summary extends Size {
-  /** Equal if the rows are, in any order, and however floating-point numbers were rounded. */
+  /** Equal if the rows are, in any order, and whatever their approximate columns hold. */
   readonly checksum: number;
 }
 
 /**
  * Returns the summary of the rows of a table for each value of `group`, an expression that gives an integer.
  *
- * @param keys The expressions that the checksums cover. Default: all columns.
+ * @param approximate The folded names of the columns that the checksums leave out.
  */
 export async function summarize(
   session: Session,
   table: string,
   group: string,
-  keys?: Schema,
+  approximate: readonly string[],
 ): Promise<Map<number, Summary>> {
-  const columns = (await session.describe(table)).map(({ name, type }) => ({ name: identifier(name), type }));
-  // The order within a list may be that of the rows, as for `list(x)`.
-  const stable = (keys ?? columns).filter(({ type }) =>
-    !typeHas(type, /\b(?:FLOAT|DOUBLE|MAP|AGGREGATE_STATE)\b|\[/)
-  );
+  const columns = await session.describe(table);
   const lengths = columns.flatMap(({ name, type }) => {
-    const length = lengthOf(name, type);
+    const length = lengthOf(identifier(name), type);
     return length === undefined ? [] : [`coalesce(sum(${length}), 0)`];
   });
   const rows = await session.rows(
     `select ${group}, count(*), ${[`count(*) * ${columns.length * VALUE_BYTES}`, ...lengths].join(" + ")},
-      sum(hash(${["0", ...stable.map(({ name }) => name)].join(", ")}) >> 32) from ${table} group by all`,
+      sum(${rowHash(columns, approximate)}) from ${table} group by all`,
   );
   return new Map(rows.map(([key, count, bytes, hashes]) => [Number(key), {
     rows: Number(count),

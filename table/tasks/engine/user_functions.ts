@@ -10,6 +10,7 @@ import { quoted } from "../../../formats/common/reader.ts";
 import { BadRowError } from "../../../formats/common/writer.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import { wrongArgument } from "../../../internal/errors.ts";
+import { ADD_TO_CHECKSUM } from "../common/comparison.ts";
 import type { Call, Derived } from "../common/contract.ts";
 import { RESERVED } from "../common/sql_text.ts";
 import type { Chunk, Instance, Type, Vector } from "./duckdb.ts";
@@ -30,18 +31,31 @@ export function callText({ id, column: { type } }: Call, inputs: readonly string
   return `${nameFor(type)}(${[id, ...inputs].join(", ")})::${type}`;
 }
 
-/** Calls `run` while SQL can call `functions`. If one of them throws, so does this, with the same error. */
-export async function withFunctions<T>(
+/**
+ * Calls `run` while SQL can call `functions`. If one of them throws, so does this, with the same error.
+ * Returns the sum of the hashes that SQL has passed to `ADD_TO_CHECKSUM`.
+ */
+export async function withFunctions(
   session: Session,
   functions: readonly Derived[],
-  run: () => Promise<T>,
-): Promise<T> {
+  run: () => Promise<unknown>,
+): Promise<number> {
   // DuckDB calls back outside of the task, where `currentTask()` would not find it.
   const inTask = AsyncLocalStorage.snapshot();
   let failure: { readonly error: unknown } | undefined;
+  let checksum = 0;
   try {
+    if (functions.length > 0) await register(session, ADD_TO_CHECKSUM.name, "BOOLEAN");
+    active.set(ADD_TO_CHECKSUM.id, (input, output) => {
+      const hashes = input.getColumnVector(1);
+      for (let row = 0, { rowCount } = input; row < rowCount; row++) { // hot: per row
+        checksum = (checksum + (hashes.getItem(row) as number)) | 0;
+        output.setItem(row, true);
+      }
+      output.flush();
+    });
     for (const derived of functions) {
-      await register(session, derived.column.type);
+      await register(session, nameFor(derived.column.type), derived.column.type);
       const call = await batched(session, derived);
       active.set(derived.id, (input, output) => {
         try {
@@ -52,7 +66,8 @@ export async function withFunctions<T>(
         }
       });
     }
-    return await run();
+    await run();
+    return checksum;
   } catch (error) {
     throw failure === undefined ? error : failure.error;
   } finally {
@@ -60,9 +75,9 @@ export async function withFunctions<T>(
   }
 }
 
-async function register(session: Session, type: string): Promise<void> {
+async function register(session: Session, name: string, type: string): Promise<void> {
   const { duckdb, instance, connection } = session;
-  const [name, names] = [nameFor(type), registered.get(instance) ?? new Set<string>()];
+  const names = registered.get(instance) ?? new Set<string>();
   if (names.has(name)) return;
   using definition = duckdb.DuckDBScalarFunction.create({
     name,

@@ -1,0 +1,37 @@
+/**
+ * Finds the columns that two runs of a task may compute differently from the same rows, because an aggregate
+ * or a window function has taken those in another order: floating-point numbers are then rounded differently,
+ * and lists have another order. All other columns are compared exactly after a recomputation.
+ */
+
+import type { Operator } from "../common/contract.ts";
+import { columnOf, folded, typeHas } from "../common/sql_text.ts";
+import type { Checked } from "./checked.ts";
+
+const DEPENDS_ON_ORDER = /\b(?:FLOAT|DOUBLE|MAP)\b|\[/;
+
+/**
+ * Returns the folded names of an operator's approximate columns.
+ *
+ * @param ofInputs Those of its inputs.
+ */
+export async function approximateColumns(
+  operator: Operator,
+  { schema, plan }: Checked,
+  ofInputs: readonly string[],
+): Promise<readonly string[]> {
+  if (operator.kind === "given") return operator.approximate ?? [];
+  const computed = "columns" in operator ? operator.columns.filter(({ formula }) => formula) : [];
+  const found: string[] = [];
+  for (const column of schema.filter(({ type }) => typeHas(type, DEPENDS_ON_ORDER))) {
+    const name = folded(column.name);
+    let isApproximate = ofInputs.includes(name);
+    if (operator.kind === "derive") isApproximate &&= columnOf([operator.column], name) === undefined;
+    else if (computed.some((one) => folded(one.name) === name)) {
+      isApproximate = operator.kind !== "select" ||
+        (await plan([column], [])).needs.flat().some((used) => ofInputs.includes(folded(used)));
+    }
+    if (isApproximate) found.push(name);
+  }
+  return found;
+}

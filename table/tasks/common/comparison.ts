@@ -1,0 +1,26 @@
+/**
+ * How the rows of a recomputed task are compared with the lost ones. The checksum is a sum of the hashes of
+ * rows, so their order does not count. It leaves out approximate columns (`analysis/approximate.ts`), and the
+ * states of aggregates. These would hide a change in what `derive` has returned in the same task, so it also
+ * covers the rows that go into them.
+ */
+
+import type { Clause, Schema } from "./contract.ts";
+import { folded, namesOf, RESERVED, typeHas } from "./sql_text.ts";
+
+/** The SQL function that adds a hash to the checksum of the running task, and returns true. */
+export const ADD_TO_CHECKSUM = { name: `${RESERVED}add_to_checksum`, id: -1 } as const;
+
+/** Returns an expression for an unsigned 32-bit hash of a row. */
+export function rowHash(schema: Schema, approximate: readonly string[]): string {
+  const exact = schema.filter(({ name, type }) =>
+    !approximate.includes(folded(name)) && !typeHas(type, /\bAGGREGATE_STATE\b/)
+  );
+  return `(hash(${["0", ...namesOf(exact)].join(", ")}) >> 32)::uinteger`;
+}
+
+/** Returns a clause that keeps all rows, and adds them to the task's checksum. */
+export function comparedRows(schema: Schema, approximate: readonly string[]): Clause {
+  const { name, id } = ADD_TO_CHECKSUM;
+  return `select * where ${name}(${id}, ${rowHash(schema, approximate)})`;
+}
