@@ -17,8 +17,6 @@ const DEPTH_MAX = 100;
 export class KeyIndex {
   /** The first key of each number. */
   readonly keys: unknown[] = [];
-  /** How often the key of each number was added. */
-  readonly counts: number[] = [];
   readonly #ofPrimitives = new Map<unknown, number>();
   readonly #ofObjects = new Map<unknown, number>();
 
@@ -36,8 +34,7 @@ export class KeyIndex {
     if (number === undefined) {
       numbers.set(id, number = this.keys.length);
       this.keys.push(key === 0 ? 0 : key); // -0 becomes 0, as in a Map
-      this.counts.push(1);
-    } else (this.counts[number] as number)++;
+    }
     return number;
   }
 }
