@@ -1,7 +1,7 @@
 /** One run of a collection: submits its tasks, waits for them, and reports skipped and failed rows. */
 
 import { TaskError } from "../client/futures/errors.ts";
-import { type Future, markAwaited } from "../client/futures/future.ts";
+import { type Future, markRead } from "../client/futures/future.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
 import { type Delayed, reuseWhileHeld } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
@@ -172,6 +172,7 @@ export class Job implements Disposable {
   submit<T>(tasks: readonly Delayed<T>[]): Future<T>[] {
     this.#options.signal?.throwIfAborted();
     const futures = this.submitter.compute(tasks, { fuse: false }) as Future<T>[];
+    markRead(futures); // the job reports their errors, if the program still wants its result
     for (const future of futures) this.#futures.add(future);
     return futures;
   }
@@ -185,7 +186,6 @@ export class Job implements Disposable {
 
   /** Releases results that the job no longer needs. Their errors reach the user through their dependents. */
   release(futures: readonly Future<unknown>[]): void {
-    markAwaited(futures);
     this.disown(futures);
     for (const future of futures) future.release();
   }

@@ -174,8 +174,6 @@ export function markRead(futures: readonly Future<unknown>[]): void {
   for (const [owner, own] of Map.groupBy(futures, ownerOf)) owner.failures.markRead(own.map(stateOf));
 }
 
-export { markRead as markAwaited };
-
 /**
  * Records that a wait for these Futures has thrown. The program has left the rest of their `map` or graph, or
  * all tasks if the error was the end of the session.

@@ -133,6 +133,9 @@ Deno.test("Client.close and failures", async (t) => {
   await step("streams and Bags whose loops were abandoned", 0, async (client) => {
     const failLater = (x: number) => x < 2 ? x : Promise.reject(new RangeError("no such account"));
     await client.mapStream(failLater, [1, 2, 3]).next();
+    const rows = from(client, [0, 1, 2, 3], { partitions: 4 }).map(failLater)[Symbol.asyncIterator]();
+    await rows.next();
+    await rows.next();
     await assertRejects(() => from(client, [1, 2, 3]).map(failLater).count(), RangeError);
   });
 
