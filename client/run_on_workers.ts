@@ -62,7 +62,7 @@ export class RunError extends DistributedError {
 }
 
 /** Task options that `run` refuses, because it could not enforce them. */
-const REFUSED = ["permissions", "resources"] as const;
+const REFUSED = ["permissions", "resources", "rerun"] as const;
 
 /** Calls a function on workers; see `Client.run`. */
 export async function runOnWorkers(

@@ -14,7 +14,14 @@ const CLIENT: Validator = {
 /** Returns `client`, or throws a `TypeError` if it can't run a collection. */
 export function submitterOf(what: string, client: Submitter): Submitter {
   checkArgument(what, "client", client, CLIENT);
-  if (withoutOptions(client, ["key"])[1].key !== undefined) {
+  const [, { key, rerun }] = withoutOptions(client, ["key", "rerun"]);
+  if (rerun === false) {
+    throw wrongArgument(
+      `${what} does not support the task option "rerun: false", because it computes partitions again as it ` +
+        "needs them. Make the calls with client.with({ rerun: false }).map or mapStream",
+    );
+  }
+  if (key !== undefined) {
     throw wrongArgument(`${what} does not support the task option "key", because it runs many tasks`);
   }
   return client;

@@ -38,8 +38,8 @@ export interface TaskServices {
   readonly clientSettings?: Readonly<Record<string, unknown>>;
   /** The permissions that subtasks inherit; absent unless the tasks here are sandboxed. */
   readonly sandbox?: Readonly<Record<string, true | readonly string[]>> | undefined;
-  /** Returns an object that stands for the calling task; undefined if there is none. */
-  task(): { readonly key: string } | undefined;
+  /** Returns an object that stands for the calling task or actor call; undefined if there is none. */
+  task(): { readonly key: string; readonly mayRerun: boolean } | undefined;
   /** Returns the program of the calling code. Absent in simulated clusters. */
   program?(): string;
   /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */

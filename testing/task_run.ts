@@ -105,6 +105,11 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
     return (response) => void passOnWait(response, this.channel);
   }
 
+  /** Whether the task may start a second time. */
+  get mayRerun(): boolean {
+    return this.request.rerun !== false;
+  }
+
   get skipRule(): SkipRule | undefined {
     return this.request.skipRule;
   }

@@ -69,6 +69,7 @@ function whyNotFused({ first, later, nbytes }: Chain, last: GraphNode, next: Gra
   if (last.uses.count > 1) return "that result was requested, or has other dependents";
   if (!haveSameOptions(first.options, next.options)) return "their options differ";
   if (next.options.key !== undefined) return 'they have the "key" option';
+  if (next.options.rerun === false) return "each must keep its own record of whether it has started";
   if ((next.options.timeout ?? Infinity) !== Infinity) return "each has its own timeout";
   if (limitOf(next.options) !== undefined) return "each counts against a limit";
   if (1 + later.length === STEPS_MAX) return `the chain has ${STEPS_MAX} steps`;

@@ -19,7 +19,7 @@ import {
 import { findDetachedProgram } from "../../runtime/detached_program.ts";
 import { findTaskServices, type TaskServices } from "../../runtime/task_client_interface.ts";
 import { CACHE_FOLDER } from "../cache/location.ts";
-import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
+import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy, timesOf } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
 import { checkLimit, LIMIT_OPTIONS, limitOf, type LimitOptions } from "./limit_options.ts";
 
@@ -65,6 +65,13 @@ export interface TaskOptions extends LimitOptions {
    * back-off and can restrict retries to certain errors. Default: 0.
    */
   retries?: number | RetryPolicy;
+  /**
+   * Whether a task may start more than once, as after the loss of its worker or its result. With false, for
+   * payments and the like, a task that may have started is never started again, and fails with the code
+   * `"NOT_RERUN"` instead (`docs/failures.md`). False is refused with `retries`, `pure` or `cache`, for Bags
+   * and Tables, in a task that may itself rerun or an actor's method, and under Dask's scheduler. Default: true.
+   */
+  rerun?: boolean;
   /**
    * Abstract resources that each task needs while it runs, such as `{ GPU: 1 }`. A task runs only on a worker
    * that has enough of them free (`resources` of `Worker.start`, `--resources`). Amounts may be fractions. A
@@ -120,6 +127,7 @@ const OPTIONS: Validators<TaskOptions> = {
   allowOtherWorkers: BOOLEAN,
   priority: FINITE,
   retries: RETRIES,
+  rerun: BOOLEAN,
   resources: RESOURCES,
   timeout: RUN_TIMEOUT,
   permissions: PERMISSIONS,
@@ -138,6 +146,8 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
   checkOptions(what, options, OPTIONS);
   checkRetries(options.retries);
   checkLimit(options, what);
+  const conflict = options.rerun === false ? conflictWithOneStart(options) : undefined;
+  if (conflict !== undefined) throw wrongArgument(`Cannot use "rerun: false" of ${what} ${conflict}`);
   if (options.allowOtherWorkers === true && options.workers === undefined) {
     throw wrongArgument(`"allowOtherWorkers" of ${what} also needs "workers"`);
   }
@@ -145,6 +155,16 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
   const parent = named && ownSandbox();
   const widening = parent && wideningOf(named, parent);
   if (widening !== undefined) throw wrongArgument(`Cannot use "permissions" of ${what}: ${widening}`);
+}
+
+/** Returns why tasks with these options, submitted from here, could start twice; undefined if they can't. */
+function conflictWithOneStart({ retries, pure, cache }: TaskOptions): string | undefined {
+  if (timesOf(retries) > 0) return 'with "retries", which start a task again: set retries to 0';
+  if (cache) return 'with "cache", which computes missing results again: set cache to false';
+  if (pure) return 'with "pure", which says that a task may run any number of times: set pure to false';
+  if (findTaskServices()?.task()?.mayRerun !== true) return undefined;
+  return "in a task that may run twice, or in an actor's call, because a second run would submit new " +
+    'tasks: submit them from the program, or from a task that has "rerun: false" too';
 }
 
 /** Returns the permissions of the calling task or detached job, if that is sandboxed. */
@@ -207,6 +227,7 @@ export function annotationsOf(options: TaskOptions): GraphAnnotations {
     ...workers !== undefined && { workers: [...workers] },
     ...allowOtherWorkers !== undefined && { allow_other_workers: allowOtherWorkers },
     ...retries !== undefined && retryAnnotations(retries),
+    ...options.rerun === false && { rerun: false },
     ...Object.keys(resources).length > 0 && { resources: { ...resources } },
     ...limit !== undefined && { limit },
     ...timeout < Infinity && { timeout },

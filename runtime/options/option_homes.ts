@@ -2,8 +2,8 @@
 
 /** Options of tasks, apart from `timeout` and `signal`, which most calls have. */
 export const OF_TASKS: readonly string[] = (
-  "key pure cache workers allowOtherWorkers priority retries resources permissions annotations rate " +
-  "concurrency limitName span"
+  "key pure cache workers allowOtherWorkers priority retries rerun resources permissions annotations " +
+  "rate concurrency limitName span"
 ).split(" ");
 
 /** Options of a local cluster that a client does not have. */

@@ -491,6 +491,8 @@ Deno.test("A Bag's step has retries and failed rows on Dask's own scheduler, whi
     TypeError,
     "need this package's scheduler",
   );
+  const once = client.with({ rerun: false });
+  await assertRejects(async () => await once.submit(parse, "1").result(), Error, '"rerun: false"');
 });
 
 Deno.test("Client.shutdown closes the client and Dask's own scheduler, which sends no reply", async () => {

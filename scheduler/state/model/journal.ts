@@ -57,6 +57,8 @@ export interface Journal {
    * before dropping data, or sending a task that has a limit.
    */
   holdCommands(): void;
+  /** Like `holdCommands`, but also waits through failed commits. Call it before a task's only start. */
+  holdCommandsUntilStored(): void;
   /**
    * Holds back all messages to workers until the present state is committed. Call it when results that the
    * journal may list will be computed again with other values, which a restart would take for the old ones.

@@ -121,7 +121,7 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   if (ts.limit !== null) m.journal?.holdCommands();
   if (!ts.mayRerun) {
     ts.mayHaveStarted = true;
-    m.journal?.holdCommands();
+    m.journal?.holdCommandsUntilStored();
   }
   sendTask(m, ts, ws);
   notePlaced(m, ts);

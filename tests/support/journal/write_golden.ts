@@ -43,6 +43,9 @@ async function submitJob(client: Client, folder: Folder): Promise<void> {
   await finished.result();
   using limited = client.with({ rate: "1/h", limitName: "hourly" }).submit(() => 0);
   await limited.result();
+  const once = client.with({ key: "payment", rerun: false }).submit(() => "paid");
+  await once.result();
+  await client.variable("payment").set(once);
   const [factor, half] = [3, (x: number) => x / 2];
   folder.file("step.js", "export const step = 100;");
   const url = pathToFileURL(folder.file(

@@ -52,6 +52,8 @@ export interface Profile {
   readonly sharing: number;
   /** How often programs use tasks with side effects and random results, compared to other tasks. */
   readonly impure: number;
+  /** How often programs use tasks with `rerun: false`, compared to other tasks. */
+  readonly once: number;
   /** Seconds after which a silent peer is given up. */
   readonly silence: number;
   /** How many times more tasks are in graphs that can run at a time. */
@@ -138,6 +140,7 @@ function profileByLot(random: Random): Profile {
     graphFailures: sometimes(0.3, 0.5),
     sharing: sometimes(0.4, 0.5),
     impure: 0,
+    once: 0,
     silence: 2,
     breadth: random.pick([1, 1, 4]),
     manyInputs: random.pick([1, 2, 4, 32]),

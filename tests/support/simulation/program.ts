@@ -40,6 +40,7 @@ import {
 } from "./workload.ts";
 import { check, SimulationFailure } from "../../../testing/world/world.ts";
 import { ImpureTasks } from "./impure_tasks.ts";
+import { OnceTasks } from "./once_tasks.ts";
 import { type LimitedParts, runLimitedTasks } from "./limited_tasks.ts";
 import { SideTasks } from "./side_tasks.ts";
 import { DISK_FULL } from "./virtual_disk.ts";
@@ -82,6 +83,8 @@ export class Program {
   #side: SideTasks | undefined;
   /** Undefined unless the profile has impure tasks, and the client is this package's. */
   #impure: ImpureTasks | undefined;
+  /** Undefined if the client is Python's. */
+  #once: OnceTasks | undefined;
   /** Keys that it ever asked for, or named to the scheduler. */
   readonly #named: Set<Key> = new Set();
   /** Keys that it submitted again before the scheduler had reported them as cancelled. */
@@ -168,6 +171,7 @@ export class Program {
     if (this.#setting.profile.impure > 0 && !this.isOfPython) {
       this.#impure = new ImpureTasks(this.#setting, this.#session, name);
     }
+    if (!this.isOfPython) this.#once = new OnceTasks(this.#setting, this.#session, name);
     this.#member = new Member(world, this.#setting.commons, {
       host: this.#session,
       name,
@@ -304,10 +308,18 @@ export class Program {
     if (impure !== undefined) this.#run("fetch", () => impure.act());
   }
 
+  /** Submits, reads, retries or releases tasks that may not rerun. */
+  actOnce(): void {
+    const once = this.#once;
+    if (once !== undefined) this.#run("fetch", () => once.act());
+  }
+
   /** Checks and releases its impure tasks, once there are no more faults. */
   endImpureTasks(): void {
     const impure = this.#impure;
     if (impure !== undefined) this.#run("fetch", () => impure.readAll());
+    const once = this.#once;
+    if (once !== undefined && this.#setting.profile.once > 0) this.#run("fetch", () => once.readAll());
   }
 
   /** Checks that no acknowledged write to the queue or the variable is lost. Empties the queue. */

@@ -95,4 +95,16 @@ export const SERIES: readonly Series[] = [
     tested: 20,
     last: 60,
   },
+  {
+    what: "with tasks that may not rerun",
+    options: { steps: 80, profile: { once: 0.7, churn: 0.7 } },
+    tested: 15,
+    last: 100,
+  },
+  {
+    what: "with tasks that may not rerun, if a scheduler with a journal crashes",
+    options: { steps: 60, profile: { once: 0.7, journal: 1, diskFaults: 0.05 } },
+    tested: 10,
+    last: 60,
+  },
 ];

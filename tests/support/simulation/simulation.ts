@@ -494,7 +494,8 @@ export class Simulation {
     const program = this.#programs.length === 0 ? this.#addProgram() : random.pick(this.#programs);
     if (!program.isOpen) return;
     if (random.chance(this.#setting.profile.sharing)) return program.share();
-    const { impure } = this.#setting.profile;
+    const { impure, once } = this.#setting.profile;
+    if (once > 0 && random.chance(once)) return program.actOnce();
     if (impure > 0 && random.chance(impure)) return program.actImpurely();
     if (this.#outages !== undefined && random.chance(0.3)) return this.#actWithJournal(program);
     const some = program.handles.filter(() => random.chance(0.25));

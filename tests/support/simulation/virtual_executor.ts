@@ -78,6 +78,7 @@ function behaviourOf(setting: Setting, role: SimulatedProcess, slowness: number)
     plan: ({ key }) => {
       const { kind, isSynchronous, seconds: usual } = definitionOf(key);
       const seconds = usual * slowness * (0.5 + random.next());
+      catalogue.noteStart(key);
       journal?.checkStart(key, seconds);
       return {
         seconds,

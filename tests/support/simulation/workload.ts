@@ -3,6 +3,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { check } from "../../../testing/world/world.ts";
 import type { FunctionBody } from "../../../client/state/stimulus.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -152,6 +153,8 @@ export class Catalogue {
   readonly #attempts: Map<Key, number> = new Map();
   /** The runs of each task that {@linkcode Catalogue.makeImpure} made. */
   readonly #runs: Map<Key, Run[]> = new Map();
+  /** Whether each task that {@linkcode Catalogue.makeOnce} made has started. */
+  readonly #hasStarted: Map<Key, boolean> = new Map();
   readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">;
   #count = 0;
 
@@ -294,6 +297,20 @@ export class Catalogue {
     const made = this.#add(prefix, inputs);
     this.#runs.set(made.key, []);
     return this.#hide({ ...made, runtime: "deno", kind: this.#random.pick(["ok", "random"]) });
+  }
+
+  /** Like `makeImpure`, for a task that may fail, and must start at most once. */
+  makeOnce(inputs: readonly Definition[]): Definition {
+    const made = this.#add("once", inputs);
+    this.#runs.set(made.key, []);
+    this.#hasStarted.set(made.key, false);
+    return this.#hide({ ...made, runtime: "deno" });
+  }
+
+  /** Notes that a task starts, and checks that it may. */
+  noteStart(key: Key): void {
+    check(this.#hasStarted.get(key) !== true, () => `"${key}" starts twice, although it may not rerun`);
+    if (this.#hasStarted.has(key)) this.#hasStarted.set(key, true);
   }
 
   #hide(definition: Definition): Definition {

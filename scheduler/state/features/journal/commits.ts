@@ -2,7 +2,7 @@
  * Groups the changes of a scheduler's state into commits, and delays what must not happen before them.
  *
  * A restart returns to the last commit, although tasks are sent without waiting for one. That is safe because
- * of five rules:
+ * of six rules:
  *
  * 1. A client keeps its messages until the scheduler confirms their commit, and resends them otherwise.
  * 2. A worker keeps a result for as long as the journal lists it.
@@ -12,6 +12,7 @@
  *    commits fail, such a value is marked as `uncommitted` instead, and the client notices the restart.
  * 5. No worker receives a task that has a `rate` or a `concurrency`, before its assignment is committed.
  *    Otherwise a restarted scheduler would have to assume that every rate was just used up.
+ * 6. No worker receives a task that may not rerun, before a commit that marks it as started has succeeded.
  */
 
 import { assert } from "../../../../internal/assert.ts";
@@ -174,6 +175,10 @@ export class Commits implements Journal {
     this.#holdCommandsUntil(this.#next);
   }
 
+  holdCommandsUntilStored(): void {
+    this.#holdCommandsUntil(this.#next);
+  }
+
   hurry(cs: ClientState): void {
     if (this.#next.clients.has(cs)) this.#commitSoon();
   }
@@ -269,7 +274,7 @@ export class Commits implements Journal {
   }
 
   #holdCommandsUntil(commit: Commit): void {
-    // Unlike a drop of data, a reused key must wait through failed commits too (rule 3).
+    // Unlike a drop of data, these commands must wait through failed commits too (rules 3 and 6).
     this.gate.closeUntil(commit.number, "succeeded");
     if (commit === this.#next) this.#commitSoon();
   }
