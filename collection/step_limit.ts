@@ -22,7 +22,7 @@ export function checkStepCount(kind: "Bag" | "Table", last: Made): void {
   }
   if (level.size === 0) return;
   throw wrongArgument(
-    `Cannot run a ${kind} with more than ${STEPS_MAX} steps in a row. If a loop adds them, do the work of many ` +
-      `in one step, pass all ${kind}s to one concat(), or call persist() every ${STEPS_MAX} steps or fewer`,
+    `Cannot run a ${kind} with more than ${STEPS_MAX} steps in a row. If a loop adds them, do the work of ` +
+      `many in one step, pass all ${kind}s to one concat(), or call persist() in between`,
   );
 }

@@ -53,7 +53,7 @@ function hidesChanges({ step, operator: { kind } }: Node): boolean {
   return step.kind === "groups" || (step.approximate.length > 0 && (kind === "select" || kind === "concat"));
 }
 
-/** Makes the tasks that run `derive` add the rows of `node`, which are those of `stage`, to their checksums. */
+/** Makes the tasks that run `derive` add their rows to their checksums. `stage` is that of the node. */
 function withRowsCompared(stage: Stage, { step: { schema, approximate } }: Node): Stage {
   const branches = stage.branches.map((branch) =>
     branch.functions.length === 0
