@@ -69,7 +69,8 @@ export interface TaskOptions extends LimitOptions {
    * Whether a task may start more than once, as after the loss of its worker or its result. With false, for
    * payments and the like, a task that may have started is never started again, and fails with the code
    * `"NOT_RERUN"` instead (`docs/failures.md`). False is refused with `retries`, `pure` or `cache`, for Bags
-   * and Tables, in a task that may itself rerun or an actor's method, and under Dask's scheduler. Default: true.
+   * and Tables, in a task that may itself rerun or an actor's method, and under Dask's scheduler.
+   * Default: true.
    */
   rerun?: boolean;
   /**

@@ -30,7 +30,7 @@ export class JournalHandler implements Feature {
   #rejoinDeadline = Infinity;
 
   /**
-   * @param clientTtl Seconds that clients have to reconnect after a restart, unless their sessions last longer.
+   * @param clientTtl Seconds that clients have to reconnect after a restart, if their sessions have fewer.
    */
   constructor(m: JournaledMachine, clientTtl: number | undefined) {
     this.#m = m;
