@@ -215,15 +215,17 @@ export class RemoteActor implements ActorCaller {
 
   /** Calls a method after all earlier calls. The arguments are serialized immediately. */
   call(method: string, given: readonly unknown[]): Promise<unknown> {
-    this.#session.lifecycle.checkOpen();
+    this.#session.lifecycle.checkAcceptsTasks();
     extractFutures(
       given,
       () => "actors take values, not Futures; pass the result of await future.result() instead",
     );
     const args = argumentsToSend(serializeCall(method, given), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
-    if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
-    return this.#callWithinLimits(method, args);
+    const answer = signal === undefined && timeout === undefined
+      ? this.#enqueue(method, args, undefined)
+      : this.#callWithinLimits(method, args);
+    return this.#session.actorCalls.add(this.key, method, answer);
   }
 
   async #callWithinLimits(method: string, args: TaskArguments): Promise<unknown> {

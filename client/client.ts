@@ -1177,6 +1177,9 @@ export class Client implements AsyncDisposable {
    * client started its cluster, it does wait for those of `fireAndForget`. After a second, it logs what it
    * waits for. Ctrl-C ends the wait, so that a pending exception of the program is printed.
    *
+   * It also waits for the actor calls that nobody awaits, and for up to 10 s for the writes and timers that
+   * tasks have left pending.
+   *
    * It rejects if a task failed and the program never read that failure, through `result`, `exception`,
    * `gather` or `status`, of the task's Future or a dependent's. A read that threw covers its whole `map` or
    * graph. `wait`, `asCompleted` and `progress` read nothing. To ignore a failure, release its Future.
@@ -1191,8 +1194,8 @@ export class Client implements AsyncDisposable {
    *
    * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if work was lost: a failure is unread (the
    * `cause` is its error), a task of `fireAndForget` was refused, an async `map` that nobody looped over is
-   * incomplete, Ctrl-C ended the wait, or no worker may run a task and this program's cluster can't grow. The
-   * client is closed nevertheless.
+   * incomplete, an unawaited actor call or write did not succeed, Ctrl-C ended the wait, or no worker may run
+   * a task and this program's cluster can't grow. The client is closed nevertheless.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closer.close(options);

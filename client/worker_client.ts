@@ -3,6 +3,7 @@
 import { type Platform, systemPlatform } from "../comm/core/injected_dependencies.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { taskClientConfig } from "../runtime/config/task_client_settings.ts";
+import { backgroundClock } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../runtime/options/options.ts";
@@ -80,7 +81,8 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   if (place.client !== undefined) return await place.client(wait, secedes) as Client;
   const { stopped, ended, spare, secede, beforeEnd } = place.noteClient();
   const { platform, config } = shared ??= {
-    platform: { ...systemPlatform, network: new SharedWorkerNetwork(place) },
+    // The timers of a client are no pending work of its task or actor.
+    platform: { ...systemPlatform, clock: backgroundClock, network: new SharedWorkerNetwork(place) },
     config: taskClientConfig(place.clientSettings),
   };
   const over = new AbortController();

@@ -63,7 +63,17 @@ export class SimulatedExecutor implements Executor {
       };
       this.#later(0, () => this.#options.callActor?.({ ...request, calls }, take, signal));
     },
-    stopOfCaller: () => currentRun()?.stopped,
+    caller: () => {
+      const run = currentRun();
+      if (run === undefined) return undefined;
+      const beforeEnd = (finish: () => Promise<void>) => void (run.finishCalls = finish);
+      const { stopped } = run;
+      return {
+        stopped,
+        secede: () => run.secede(),
+        beforeEnd: this.#options.keepsState ? undefined : beforeEnd,
+      };
+    },
   });
   readonly #waits = new Set([() => this.#called.isBusy]);
   readonly #channels = new TaskChannels();
@@ -212,8 +222,9 @@ export class SimulatedExecutor implements Executor {
         const classes = classesOf(fn);
         return classes === undefined ? call() : classes.run(call);
       });
-      outcome = this.#success(run, isPromiseLike(value) ? await run.wait(value) : value);
+      outcome = this.#success(run, isPromiseLike(value) || run.finishCalls ? await run.wait(value) : value);
     } catch (error) {
+      if (run.finishCalls) await run.wait(undefined).catch(() => {}); // `error` came first
       outcome = this.#failure(run, error);
     }
     if (!this.#isRunning(run)) return; // the worker died, or the task was abandoned

@@ -77,6 +77,8 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
   readonly #stopped = Promise.withResolvers<void>();
   readonly #controller = new AbortController();
   readonly #clients: { readonly session: Session; readonly client: Client }[] = [];
+  /** Waits for the task's unawaited actor calls, if it has made any. */
+  finishCalls: (() => Promise<void>) | undefined = undefined;
   /** Whether the task has read its abort signal. */
   #hasSignal = false;
   /** Number of the task's clients that are still connecting. */
@@ -150,16 +152,16 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
     return this.#setting.random.next();
   }
 
-  /** Awaits the promise that the task's function returned. */
-  async wait(value: PromiseLike<unknown>): Promise<unknown> {
+  /** Awaits what the task's function returned, and the work that it did not await. */
+  async wait(value: unknown): Promise<unknown> {
     this.isAwaiting = true;
     const done = this.#setting.outside.add(this);
     try {
       const result = await value;
-      if (this.#clients.length > 0) await this.#finishClients();
+      if (this.#hasUnawaited) await this.#finishClients();
       return result;
     } catch (error) {
-      if (this.#clients.length > 0) await this.#finishClients().catch(() => {}); // `error` came first
+      if (this.#hasUnawaited) await this.#finishClients().catch(() => {}); // `error` came first
       throw error;
     } finally {
       done();
@@ -217,9 +219,14 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
     this.#place.onSecede(this.seconds);
   }
 
-  /** Waits for the unawaited subtasks of a task whose function has settled; see `ClientTask.beforeEnd`. */
+  get #hasUnawaited(): boolean {
+    return this.#clients.length > 0 || this.finishCalls !== undefined;
+  }
+
+  /** Waits for the unawaited subtasks and actor calls of a settled task; see `ClientTask.beforeEnd`. */
   async #finishClients(): Promise<void> {
     if (this.#place.actors.endOfActorMadeBy(this) !== undefined) return;
+    if (this.stopReason === undefined) await this.finishCalls?.();
     for (const { session } of this.#clients) {
       if (this.stopReason === undefined) await runIn(this, () => finishUnawaited(session));
     }

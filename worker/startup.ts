@@ -158,6 +158,7 @@ async function start(
         ),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
       onConsole: (line) => self.shell?.scheduler.output.add(line),
+      onPendingWork: (source, work) => self.shell?.scheduler.reportPendingWork(source, work),
       ...given,
     });
   const executor = stack.use(

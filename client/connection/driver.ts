@@ -22,6 +22,7 @@ import { Watchers } from "../futures/watchers.ts";
 import type { ClientState } from "../state/client_state.ts";
 import type { ClientEffects } from "../state/effects.ts";
 import type { KeyRefId, KeyState } from "../state/key_state.ts";
+import type { PendingWork } from "../../protocol/messages/streams/pending_work.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 
 const FLUSH: ClientStimulus = { op: "flush" };
@@ -62,6 +63,8 @@ export class Driver {
   readonly failureListeners: Set<(state: KeyState) => void> = new Set();
   /** Callbacks for topic events. */
   readonly listeners: TopicListeners = new TopicListeners();
+  /** What the program's tasks have left pending on workers, and the first write of theirs that was lost. */
+  readonly pendingWork: { pending: PendingWork | null; lost: string | null } = { pending: null, lost: null };
   /** The current connection to the scheduler. */
   connection: MessageSink;
   readonly #state: ClientState;
@@ -176,7 +179,11 @@ export class Driver {
       if (report?.op === "event") this.listeners.notify(report);
       else if (report?.op === "job-cancelled") cancellation = report.reason;
       else if (report?.op === "locate-positions") reports.push(placesOf(report));
-      else if (report !== undefined) reports.push(report);
+      else if (report?.op === "pending-work") {
+        this.pendingWork.pending = report.pending;
+        this.pendingWork.lost ??= report.lost;
+      } else if (report !== undefined) reports.push(report);
+      if (report?.op === "resumed") this.pendingWork.pending = null; // a new report follows, if there is any
     }
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
     if (cancellation !== undefined) this.#onJobCancelled?.(cancellation);

@@ -4,9 +4,9 @@ import { formatAddress, normalizeAddress, parseAddress } from "../../comm/core/a
 import type { Comm } from "../../comm/core/comm.ts";
 import type { ConnectOptions } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { encodedHandshake, openStreamComm } from "../../comm/core/stream_comm.ts";
 import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
+import { backgroundClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -55,7 +55,7 @@ export class WorkerNetwork {
 export class SharedWorkerNetwork extends WorkerNetwork {
   readonly #shared = new SharedConnections(
     { connect: (to, options) => super.connect(to, options) },
-    systemPlatform.clock,
+    backgroundClock,
   );
 
   override connect(address: string, options?: ConnectOptions): Promise<Comm> {

@@ -23,22 +23,22 @@ const WARNING_MS = 60_000;
 /** Tasks that `close` waits for. */
 export interface ClosingWork {
   readonly clock: Clock;
-  /** Completes "3 tasks …". */
-  readonly kind: string;
+  /** Returns the words for `count` of them, such as "3 tasks of fireAndForget". */
+  readonly describe: (count: number) => string;
   /** Resolves when all tasks have ended. */
   ended(signal: AbortSignal): Promise<void>;
   /** Asks the scheduler about the tasks. Resolves to null if it can't tell. */
   survey(signal: AbortSignal): Promise<UnfinishedTasks | null>;
   /** Describes the tasks without the scheduler's help. */
-  known(): Pick<UnfinishedTasks, "count"> & { readonly keys: readonly string[] };
+  known(): Pick<UnfinishedTasks, "count"> & { readonly names: readonly string[] };
   /** Whether more workers than those with these names may come. */
   canGrow(workers: readonly string[]): boolean;
 }
 
 /** Ctrl-C has ended the wait of `close`. The remaining steps of closing must not wait either. */
 export class ClosingInterrupted extends DistributedError {
-  constructor({ kind, known }: ClosingWork) {
-    super("UNAWAITED_TASK", `Ctrl-C interrupted closing, which cancelled ${tasks(known().count)} ${kind}`);
+  constructor({ describe, known }: ClosingWork) {
+    super("UNAWAITED_TASK", `Ctrl-C interrupted closing, which cancelled ${describe(known().count)}`);
   }
 }
 
@@ -69,7 +69,7 @@ export async function waitWhileClosing(work: ClosingWork, cancel: AbortSignal): 
 }
 
 async function supervise(work: ClosingWork, signal: AbortSignal, isInterruptible: boolean): Promise<never> {
-  const { clock, kind } = work;
+  const { clock, describe } = work;
   for (let warnAt = -Infinity;;) {
     await clock.sleep(CHECK_MS, signal);
     using deadline = new Deadline({ signal, timeout: CHECK_MS }, () => new TimeoutError("No answer"), clock);
@@ -81,16 +81,16 @@ async function supervise(work: ClosingWork, signal: AbortSignal, isInterruptible
     ) {
       throw new DistributedError(
         "UNAWAITED_TASK",
-        `Closing cancelled ${tasks(found.count)} ${kind}, which no worker of this cluster may run: ` +
+        `Closing cancelled ${describe(found.count)}, which no worker of this cluster may run: ` +
           `${reasonsOf(found)}. Start a suitable worker before closing, or use close({ cancel: true })`,
       );
     }
     if (clock.now() < warnAt) continue;
     warnAt = clock.now() + WARNING_MS;
-    const { count, keys } = work.known();
-    const named = found?.examples.length ? reasonsOf(found) : keys.map((key) => `"${key}"`).join(", ");
+    const { count, names } = work.known();
+    const named = found?.examples.length ? reasonsOf(found) : names.join(", ");
     logger.warning(
-      `Closing waits for ${tasks(count)} ${kind}: ${named || "the scheduler does not answer"}. ` +
+      `Closing waits for ${describe(count)}: ${named || "the scheduler does not answer"}. ` +
         "An exception of the program may be pending, and appears only after this wait" +
         `${isInterruptible ? "; Ctrl-C ends the wait and shows it" : ""}. ` +
         "To cancel such tasks instead, use close({ cancel: true })",

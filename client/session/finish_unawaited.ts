@@ -10,6 +10,7 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { tasks, waitWhileClosing } from "./close_wait.ts";
+import { finishActorCalls, finishPendingWork, lostWriteText } from "./finish_pending_work.ts";
 import type { Session } from "./session.ts";
 
 /** Maximum number of keys in one `unfinished_tasks` request. */
@@ -18,7 +19,8 @@ const SURVEYED_MAX = 1000;
 const NAMED_MAX = 3;
 
 /**
- * Makes the client refuse new tasks, and waits until its unawaited tasks have ended, or `cancel` is aborted.
+ * Makes the client refuse new tasks, and waits until its unawaited tasks and actor calls have ended, and then
+ * the work that they left pending, or until `cancel` is aborted.
  *
  * @throws {DistributedError} With code `"UNAWAITED_TASK"`, if such a task can never run, or if work was lost
  * without the program knowing. Each loss is reported once.
@@ -30,10 +32,13 @@ export async function finishUnawaited(
   session.lifecycle.refuseTasks();
   try {
     if (!cancel.aborted) await waitForPending(session, cancel);
+    if (!cancel.aborted) await finishActorCalls(session, cancel);
+    const unfinished = cancel.aborted ? undefined : await unfinishedWrite(session, cancel);
     if (!cancel.aborted && session.fireAndForget.isUsed) await session.fireAndForget.confirm(true);
     const losses = cancel.aborted
       ? []
-      : [unreadFailures, refusedTasks, incompleteMap].flatMap((find) => find(session) ?? []);
+      : [unreadFailures, refusedTasks, incompleteMap, failedActorCalls, lostWrite, () => unfinished]
+        .flatMap((find) => find(session) ?? []);
     if (losses.length === 0) return;
     const cause = losses.find(({ cause }) => cause !== undefined)?.cause;
     throw new DistributedError(
@@ -60,12 +65,12 @@ async function waitForPending(session: Session, cancel: AbortSignal): Promise<vo
   };
   await waitWhileClosing({
     clock: session.platform.clock,
-    kind: "that the program did not wait for",
+    describe: (count) => `${tasks(count)} that the program did not wait for`,
     ended,
     survey: (signal) => survey(session, pending(), signal),
     known: () => {
       const left = pending();
-      return { count: left.length, keys: left.slice(0, NAMED_MAX).map(({ key }) => keyText(key)) };
+      return { count: left.length, names: left.slice(0, NAMED_MAX).map(({ key }) => `"${keyText(key)}"`) };
     },
     canGrow: (workers) => session.canGrow(workers),
   }, cancel);
@@ -140,4 +145,22 @@ function incompleteMap({ unreadMaps: [map] }: Session): Loss | undefined {
   const text = `A map over an async iterable did not submit all of its elements: ${messageOf(cause)}\n` +
     "Loop over its Futures, or gather them, before closing";
   return { text, cause };
+}
+
+function failedActorCalls({ actorCalls }: Session): Loss | undefined {
+  const error = actorCalls.takeError();
+  return error && { text: error.message, cause: error.cause };
+}
+
+function lostWrite({ pendingWork }: Session): Loss | undefined {
+  const { lost } = pendingWork;
+  pendingWork.lost = null;
+  return lost === null ? undefined : { text: lostWriteText(lost), cause: undefined };
+}
+
+/** Waits for the work that the program's tasks have left pending. */
+async function unfinishedWrite(session: Session, cancel: AbortSignal): Promise<Loss | undefined> {
+  const look = () => session.status === "closed" ? null : session.pendingWork.pending;
+  const text = await finishPendingWork(session.platform.clock, look(), look, cancel);
+  return text === undefined ? undefined : { text, cause: undefined };
 }

@@ -1,9 +1,11 @@
 /** Closes a cluster that this program started without losing the tasks that nobody waits for. */
 
 import type { Clock } from "../../internal/async/clock.ts";
+import { DistributedError } from "../../internal/errors.ts";
 import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import { ClosingInterrupted, waitWhileClosing } from "./close_wait.ts";
+import { ClosingInterrupted, tasks, waitWhileClosing } from "./close_wait.ts";
+import { finishPendingWork } from "./finish_pending_work.ts";
 import { finishUnawaited } from "./finish_unawaited.ts";
 import type { Session } from "./session.ts";
 
@@ -57,8 +59,9 @@ export class OwnCluster {
   }
 
   /**
-   * Waits for the clients' unawaited tasks, calls `closeClients`, waits for the fire-and-forget tasks, and
-   * stops the cluster. Every step runs, whichever fails; the first error is thrown at the end.
+   * Waits for the clients' unawaited tasks, calls `closeClients`, waits for the fire-and-forget tasks and
+   * their pending work, and stops the cluster. Every step runs, whichever fails; the first error is thrown at
+   * the end.
    *
    * @param cancel Ends the waits.
    * @param beforeStop Called when no task is left, while the cluster still runs.
@@ -86,23 +89,27 @@ export class OwnCluster {
     for (const end of ends) if (end.status === "rejected") throw end.reason;
   }
 
-  #finishFireAndForget(cancel: AbortSignal): Promise<void> {
+  async #finishFireAndForget(cancel: AbortSignal): Promise<void> {
     const roles = this.#roles;
-    let count = 0;
+    let last = null as UnfinishedTasks | null;
     const ended = async (signal: AbortSignal) => {
       for (let pause: number = POLL_MS.first;; pause = Math.min(2 * pause, POLL_MS.last)) {
-        count = (await roles.fireAndForgetTasks(signal))?.count ?? 0;
-        if (count === 0) return;
+        last = await roles.fireAndForgetTasks(signal);
+        if (!last?.count) return;
         await roles.clock.sleep(pause, signal);
       }
     };
-    return waitWhileClosing({
+    await waitWhileClosing({
       clock: roles.clock,
-      kind: "of fireAndForget",
+      describe: (count) => `${tasks(count)} of fireAndForget`,
       ended,
       survey: (signal) => roles.fireAndForgetTasks(signal),
-      known: () => ({ count, keys: [] }),
+      known: () => ({ count: last?.count ?? 0, names: [] }),
       canGrow: (workers) => roles.canGrow(workers),
     }, cancel);
+    const look = async (signal: AbortSignal) =>
+      (await roles.fireAndForgetTasks(signal))?.pending_work ?? null;
+    const loss = await finishPendingWork(roles.clock, last?.pending_work ?? null, look, cancel);
+    if (loss !== undefined) throw new DistributedError("UNAWAITED_TASK", loss);
   }
 }

@@ -14,6 +14,7 @@ import { sharesEventLoop } from "../../comm/core/handshake.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
+import { UnawaitedCalls } from "../../protocol/messages/requests/unawaited_calls.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -72,6 +73,10 @@ export class Session {
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
   /** The async maps that have failed or still read their sources, and that the program never looped over. */
   readonly unreadMaps: Set<UnreadMap> = new Set();
+  /** The calls of actors. A program that runs for long must not learn of a failed one only when it closes. */
+  readonly actorCalls: UnawaitedCalls = new UnawaitedCalls(({ message }) => {
+    if (!this.lifecycle.hasEnded) logger.warning(message);
+  });
   /** The local cache folders in use. */
   readonly cacheFolders: UnsharedFolders;
   /** Whether more workers than those with these names may come. A cluster of this program replaces it. */
@@ -140,6 +145,11 @@ export class Session {
   /** All open comms of this client. */
   get openComms(): Comm[] {
     return [this.#reconnector.connection.comm, ...this.pool.openComms];
+  }
+
+  /** The scheduler's reports of the work that tasks have left pending. */
+  get pendingWork(): Driver["pendingWork"] {
+    return this.#driver.pendingWork;
   }
 
   /** The client's status, with Dask's names; `"connecting"` during a reconnect. */

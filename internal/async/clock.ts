@@ -66,3 +66,13 @@ export const systemClock: Clock = {
     return () => clearInterval(timer);
   },
 };
+
+/** Like {@linkcode systemClock}, but the timers of `timer` are unref'd, so that nothing waits for them. */
+export const backgroundClock: Clock = {
+  ...systemClock,
+  timer(milliseconds: number, callback: () => void): () => void {
+    const timer = setTimeout(callback, Math.min(milliseconds, TIMER_MAX_MS));
+    timer.unref();
+    return () => clearTimeout(timer);
+  },
+};

@@ -15,13 +15,15 @@ const { apply, defineProperty } = Reflect;
  * Wraps the callbacks of all timers in this thread.
  *
  * @param origin Returns the task or plugin that the calling code belongs to.
+ * @param watch Sees each new timer, and may return another callback for it.
  * @returns A function that returns the one whose callback threw `error`; undefined if it is unknown.
  */
 export function trackTimerErrors<Who extends object>(
   origin: () => Who | undefined,
+  watch?: (timer: object, callback: () => unknown) => (() => unknown) | undefined,
 ): (error: unknown) => Who | undefined {
   let last: { readonly who: Who | undefined; readonly error: unknown } | undefined;
-  const noting = (callback: unknown): unknown => {
+  const noting = (callback: unknown, timer: object): unknown => {
     if (typeof callback !== "function") return callback;
     const who = origin();
     const call: Callback = function (...args) {
@@ -32,7 +34,7 @@ export function trackTimerErrors<Who extends object>(
         throw error;
       }
     };
-    return call;
+    return watch?.(timer, call) ?? call;
   };
   wrapNodeTimers(noting);
   return (error) => {
@@ -47,7 +49,7 @@ export function trackTimerErrors<Who extends object>(
  * sockets and HTTP. The module's exports can't be replaced, so this intercepts the property in which a timer
  * stores its callback.
  */
-function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
+function wrapNodeTimers(wrap: (callback: unknown, timer: object) => unknown): void {
   const timer = setTimeout(() => {}, 1);
   clearTimeout(timer);
   const immediate = setImmediate(() => {});
@@ -59,7 +61,7 @@ function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
         // The descriptor has no prototype, as a task could have added `get` to `Object.prototype`.
         const own = {
           __proto__: null,
-          value: wrap(callback),
+          value: wrap(callback, this),
           writable: true,
           configurable: true,
           enumerable: true,

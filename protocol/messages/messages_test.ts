@@ -57,6 +57,14 @@ const BODIES = kind(same([["f", ARGS]], []), [
 ]);
 const LINE = { time: 1.5, key: "a", attempt: 1, level: "info", text: "t" };
 const LINES = kind(same([LINE, { ...LINE, key: null }], []), [ABSENT, ["t"], [{ ...LINE, level: "loud" }]]);
+const PENDING_WORK = {
+  program: NAME,
+  pending: kind(same(null, { kind: "write", description: "d" }), [ABSENT, {
+    kind: "other",
+    description: "d",
+  }]),
+  lost: kind(same(null, "why"), [ABSENT, 1, long(2001)]),
+};
 const COUNT = kind(same(3, 0), [ABSENT, "3", -1, 1.5]);
 const ABOUT_KEYS = { keys: KEYS, stimulus_id: TEXT };
 
@@ -143,6 +151,7 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "still-wanted": { status: kind(same("pending", "finished", "error"), [ABSENT, "lost", 1]), keys: KEYS },
   "resumed": {},
   "job-cancelled": { reason: TEXT },
+  "pending-work": PENDING_WORK,
 };
 
 const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
@@ -184,6 +193,7 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   },
   "permits-used": { key: KEY, run: NAME, asked: COUNT, granted: COUNT, started: COUNT, ended: COUNT },
   "retry-after": { key: KEY, seconds: kind(same(0.5, 3600), [ABSENT, "1", 0, 3601, NaN]) },
+  "pending-work": PENDING_WORK,
   "job-programs": {
     programs: kind(same([["a", 0], ["b", null]], []), [ABSENT, ["a"], [["a"]], [["a", 1.5]]]),
   },

@@ -6,6 +6,14 @@
 
 import * as modules from "node:module"; // Bun has no hooks, so a named import would fail there
 
+/** Number of hooks that are deregistered for the moment. */
+let suspended = 0;
+
+/** Whether a `require` is running, so that a resolved module may be loaded without the hook `load`. */
+export function areHooksSuspended(): boolean {
+  return suspended > 0;
+}
+
 /** Adds hooks, which stay for the life of the thread. */
 export function setImportHooks({ resolve, load }: modules.RegisterHooksOptions): void {
   if (resolve) setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
@@ -21,9 +29,11 @@ function setExceptDuring(hooks: modules.RegisterHooksOptions, owner: object, nam
     if (registered === undefined) return method.apply(this, args);
     registered.deregister();
     registered = undefined;
+    suspended++;
     try {
       return method.apply(this, args);
     } finally {
+      suspended--;
       registered = modules.registerHooks(hooks);
     }
   });

@@ -23,6 +23,7 @@ import { SourcePositions } from "../extensions/functions/source_positions.ts";
 import { JobOutputs } from "../extensions/jobs/job_outputs.ts";
 import { DetachedJobs } from "../extensions/jobs/detached_jobs.ts";
 import { JobRequests } from "../extensions/jobs/job_requests.ts";
+import { PendingWorkReports } from "../extensions/programs/pending_work.ts";
 import { ProgramNotices } from "../extensions/programs/program_notices.ts";
 import { NoWorkersTimeout } from "../extensions/no_workers/no_workers_timeout.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
@@ -77,10 +78,12 @@ export function standardArguments(
 
 /** Creates the standard extensions. */
 export function standardExtensions(options: StandardOptions, functions = new FunctionBodies()): Extension[] {
+  const pendingWork = new PendingWorkReports();
   return [
     functions,
     new SourcePositions(),
     new ProgramNotices(),
+    pendingWork,
     new JobRequests(),
     new JobOutputs(),
     new DetachedJobs(),
@@ -95,7 +98,7 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new FireAndForget(),
     new Replication(options.rebalance ?? REBALANCE),
     new MemoryManager(options.memoryManager ?? MEMORY_MANAGER),
-    new Introspection(),
+    new Introspection(pendingWork),
     new Debugging(),
     new Dashboard(options.graphItems),
     new TaskStream(options.taskStreamLength ?? TASK_STREAM_LENGTH),

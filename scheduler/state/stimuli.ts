@@ -264,6 +264,8 @@ export function handleWorker(
       return m.features.limiters.permitsUsed(ws, message);
     case "retry-after":
       return m.features.holdBack.retryAfter(ws, message);
+    case "pending-work":
+      return m.extensions.pendingWorkChanged(m, ws, message);
     case "job-programs":
       return m.extensions.programsListed(m, ws, message);
     case "task-output":

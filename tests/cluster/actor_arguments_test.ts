@@ -263,7 +263,7 @@ Deno.test("A task that corrupts its actor calls by modifying built-ins fails, an
   assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
 });
 
-Deno.test("An input that a task passes to a busy actor keeps its contents, even if the task does not await the call", async () => {
+Deno.test("An input that a task passes to a busy actor keeps its contents, even if the task ends before the call", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using notes = await client.actor(() => {
@@ -278,7 +278,8 @@ Deno.test("An input that a task passes to a busy actor keeps its contents, even 
   for (const value of [0, 1, 2, 3, 4]) {
     const array = client.submit((value: number) => new Uint8Array(2 ** 18).fill(value), value);
     // Only a thread's first call is sent at once, without a copy.
-    const hand = (to: typeof notes, array: Uint8Array) => void (array[0] === 1 && to.note(array));
+    const hand = (to: typeof notes, array: Uint8Array) =>
+      void (array[0] === 1 && to.note(array).then(() => {}));
     const handed = client.submit(hand, notes, array);
     array.release();
     await handed.result();

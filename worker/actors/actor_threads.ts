@@ -1,7 +1,7 @@
 /**
  * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
- * MB and 0.1 s to start, so further actors share threads. A thread ends with its last actor, because Deno can't
- * tell whether an actor has left timers, listeners or open files in it.
+ * MB and 0.1 s to start, so further actors share threads. A thread ends with its last actor, because Deno
+ * can't tell whether an actor has left timers, listeners or open files in it.
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -12,6 +12,7 @@ import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../protocol/messages/types/programs.ts";
+import { PENDING_WORK_MS } from "../../protocol/messages/streams/pending_work.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/slots.ts";
 import { Programs, Tenancy } from "../executor/programs.ts";
@@ -240,7 +241,8 @@ export class ActorThreads {
   /**
    * Removes an actor from its thread, and stops the thread if that was the last one.
    *
-   * @param isDropping Whether the thread was asked to remove the actor's object, and may first do that.
+   * @param isDropping Whether the thread was asked to remove the actor's object. It then also gets
+   * time to finish its reads and writes.
    */
   leave(thread: ActorThread, isDropping = false): void {
     thread.leave();
@@ -251,7 +253,11 @@ export class ActorThreads {
     if (!this.#own.delete(thread) && !this.#shared.delete(thread)) return;
     this.#ending.add(async () => {
       const executor = await thread.starting.catch(() => undefined);
-      if (isDropping) await this.#waitWhile(() => thread.hasRequests, DROP_MS);
+      if (isDropping) {
+        await this.#waitWhile(() => thread.hasRequests, DROP_MS);
+        // Timers end with their actor, which may be the only way to stop them.
+        await this.#waitWhile(() => (executor?.pendingWork?.kind ?? "timer") !== "timer", PENDING_WORK_MS);
+      }
       await executor?.close();
     });
   }

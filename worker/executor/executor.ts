@@ -20,6 +20,7 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
 import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
 import type { KeyedReport, PermitsGranted } from "../../protocol/messages/streams/running_tasks.ts";
+import type { PendingWork, ProgramWork } from "../../protocol/messages/streams/pending_work.ts";
 import type { Programs } from "./programs.ts";
 
 /** Calls of one actor by tasks. */
@@ -196,6 +197,8 @@ export interface Executor extends AsyncDisposable {
   readonly usage?: ProcessUsage;
   /** The programs whose tasks are kept apart. Absent in the test kit, which has no threads to replace. */
   readonly programs?: Programs;
+  /** The most important work that ended tasks have left pending; null for none. Absent in the test kit. */
+  readonly pendingWork?: PendingWork | null;
   /** Queues requests, which are given in priority order. Each gets exactly one outcome. */
   execute(batch: readonly ExecutionRequest[]): void;
   /**
@@ -362,6 +365,8 @@ export interface ExecutorOptions {
   readonly onConsole?: (line: ConsoleLine) => void;
   /** Called when a running task has a report for the scheduler, before the task's outcome. */
   readonly onTaskReport?: (report: KeyedReport) => void;
+  /** Called when the work that a program's tasks have left in `executor` changes, before their outcomes. */
+  readonly onPendingWork?: (executor: Executor, work: ProgramWork) => void;
 }
 
 /** Starts an executor, and resolves when it takes requests. */

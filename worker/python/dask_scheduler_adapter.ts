@@ -102,6 +102,7 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
     case "worker-threads":
     case "check-data":
     case "task-output":
+    case "pending-work":
     case "rows-counted":
     case "permits-used":
     case "retry-after":

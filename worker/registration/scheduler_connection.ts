@@ -27,6 +27,8 @@ import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_comm
 import { Heartbeats } from "./heartbeats.ts";
 import { inRetiringGroups, type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
+import type { ProgramWork } from "../../protocol/messages/streams/pending_work.ts";
+import { PendingWorkTable } from "../../protocol/messages/streams/pending_work_table.ts";
 import type { KeyedReport } from "../../protocol/messages/streams/running_tasks.ts";
 import { TaskOutputSender } from "./task_output_sender.ts";
 import type { WorkerInfoReporter } from "./worker_info_reporter.ts";
@@ -81,6 +83,8 @@ export class SchedulerConnection {
   readonly #worker: ConnectedWorker;
   readonly #parts: SchedulerConnectionParts;
   readonly #replaceProcess: (() => void) | undefined;
+  /** The pending work in each of the worker's executors. */
+  readonly #work = new PendingWorkTable<object>();
   #stream: SchedulerStream;
   #heartbeats: Heartbeats;
   /** Whether the scheduler has a journal, which this worker may rejoin. */
@@ -166,6 +170,12 @@ export class SchedulerConnection {
   /** Passes on the report of a running task, unless the scheduler is away. Tasks repeat what matters. */
   report(report: KeyedReport): void {
     if (this.#isRegistered) this.#stream.send(report);
+  }
+
+  /** Passes on an executor's report of pending work. A scheduler that is away is told when it is back. */
+  reportPendingWork(executor: object, work: ProgramWork): void {
+    const change = this.#work.update(executor, work);
+    if (change !== undefined && this.#isRegistered) this.#stream.send(change);
   }
 
   #newHeartbeats(): Heartbeats {
@@ -299,6 +309,9 @@ export class SchedulerConnection {
     this.#heartbeats = this.#newHeartbeats();
     this.#heartbeats.start(reply);
     this.output.resume();
+    for (const program of this.#work.programs()) {
+      stream.send({ op: "pending-work", program, pending: this.#work.ofProgram(program), lost: null });
+    }
     this.#parts.scope.add(() => this.#worker.plugins.catchUp(reply["worker-plugins"] ?? {}));
   }
 

@@ -1,6 +1,7 @@
 /** Requests with which a closing client or cluster finds out what to wait for. Dask has neither. */
 
 import type { TaskReason } from "../monitoring/cluster_info.ts";
+import { isPendingWork, type PendingWork } from "../streams/pending_work.ts";
 import {
   checkKeys,
   checkName,
@@ -25,15 +26,18 @@ export interface UnfinishedTasks {
   readonly examples: readonly TaskReason[];
   /** Names of the connected workers; empty if no task is unrunnable. */
   readonly workers: readonly string[];
+  /** The most important work that any tasks have left pending. Default: there is none. */
+  readonly pending_work?: PendingWork;
 }
 
 /** Parses the reply to `unfinished_tasks`; null is what Dask's scheduler answers to unknown requests. */
 function unfinishedTasks(value: unknown): UnfinishedTasks | null | undefined {
   if (!isRecord(value)) return value === null ? null : undefined;
-  const { count, unrunnable, workers } = value;
+  const { count, unrunnable, workers, pending_work } = value;
   const examples = recordsByTask<TaskReason>(value["examples"], "key");
   const isValid = isNumber(count) && isNumber(unrunnable) && listOf(isString)(workers) && examples;
-  return isValid ? { count, unrunnable, examples, workers } : undefined;
+  if (!isValid || (pending_work !== undefined && !isPendingWork(pending_work))) return undefined;
+  return { count, unrunnable, examples, workers, ...pending_work && { pending_work } };
 }
 
 /** The operations of closing clients and clusters. */

@@ -3,6 +3,7 @@
  * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
  */
 
+import { parsePendingWork } from "./pending_work.ts";
 import type { Position } from "../functions/task_frames.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
 import {
@@ -317,6 +318,7 @@ export const CLIENT_REPORTS = named({
   "still-wanted": { access: THE_SCHEDULER, parse: parseStillWanted, parts: keyParts },
   "resumed": { access: THE_SCHEDULER, parse: unchecked<Resumed> },
   "job-cancelled": { access: THE_SCHEDULER, parse: parseJobCancelled },
+  "pending-work": { access: THE_SCHEDULER, parse: parsePendingWork },
   ...unimplemented(["error"]),
 });
 

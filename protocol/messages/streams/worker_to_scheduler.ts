@@ -7,6 +7,7 @@ import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import { parseJobPrograms } from "./detached_programs.ts";
 import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
+import { parsePendingWork } from "./pending_work.ts";
 import { parsePermitsUsed, parseRetryAfter, parseRowsCounted } from "./running_tasks.ts";
 import {
   type Address,
@@ -373,6 +374,7 @@ export const WORKER_STREAM = named({
   "rows-counted": { access: WORKERS, parse: parseRowsCounted },
   "permits-used": { access: WORKERS, parse: parsePermitsUsed },
   "retry-after": { access: WORKERS, parse: parseRetryAfter },
+  "pending-work": { access: WORKERS, parse: parsePendingWork },
   "job-programs": { access: WORKERS, parse: parseJobPrograms },
   "program-output": { access: WORKERS, parse: parseProgramOutput },
   "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },

@@ -18,6 +18,7 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { workersToClose } from "../../state/features/retirement/workers_to_close.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { explain, rootCauseOf } from "./explain.ts";
+import type { PendingWork } from "../../../protocol/messages/streams/pending_work.ts";
 import type { UnfinishedTasks } from "../../../protocol/messages/requests/closing.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { poolOf } from "../../state/model/task_classification.ts";
@@ -38,6 +39,7 @@ function* sizesOfAll(m: SchedulerMachine): Generator<readonly [Key, number], und
 
 /** Handles introspection requests. */
 export class Introspection implements Extension {
+  readonly #work: { readonly pending: PendingWork | null };
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     ncores_running: (m, { workers }) => {
@@ -72,7 +74,10 @@ export class Introspection implements Extension {
         },
       ),
     explain: (m, { keys }) => explain(m, keys),
-    unfinished_tasks: (m, { keys }) => unfinishedTasks(m, keys),
+    unfinished_tasks: (m, { keys }) => {
+      const { pending } = this.#work;
+      return { ...unfinishedTasks(m, keys), ...pending && { pending_work: pending } };
+    },
     wanted_by_others: (m, { keys, client }) =>
       keys.filter((key) => m.tasks.get(key)?.whoWants.values().some(({ id }) => id !== client)),
     similar_keys: (m, { text }) => similarKeys(m.tasks.keys(), text),
@@ -112,6 +117,11 @@ export class Introspection implements Extension {
     },
     adaptive_target: (m, { target_duration: seconds }) => wantedWorkers(m, seconds ?? TARGET_SECONDS),
   };
+
+  /** `work` knows what tasks have left pending. */
+  constructor(work: { readonly pending: PendingWork | null }) {
+    this.#work = work;
+  }
 }
 
 /** Returns the number of workers with which all work would be done within `seconds`. */

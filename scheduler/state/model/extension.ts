@@ -18,6 +18,7 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Job } from "./job.ts";
@@ -74,6 +75,8 @@ export interface Extension {
   rowsCounted?(ts: TaskState, changes: readonly StepRows[]): void;
   /** A worker listed the programs of its detached jobs. */
   programsListed?(m: SchedulerMachine, ws: WorkerState, message: JobPrograms): void;
+  /** The work that a program's tasks have left pending on a worker has changed. */
+  pendingWorkChanged?(m: SchedulerMachine, ws: WorkerState, message: PendingWorkChanged): void;
   /** Workers gained or lost replicas. Called once per batch of stimuli. */
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether this extension told a worker to fetch a result, so that the worker's `add-keys` is trusted. */
@@ -121,6 +124,8 @@ export interface Extension {
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
   groupEnded?(m: SchedulerMachine, group: TaskGroup): void;
+  /** A client has reconnected, and may have missed any message. */
+  clientResumed?(m: SchedulerMachine, cs: ClientState): void;
   /** A client left, and all keys that it wanted were released. */
   clientLeft?(m: SchedulerMachine, cs: ClientState): void;
   /** A job has reached its final state. The tasks of a cancelled job are released afterwards. */
@@ -252,6 +257,10 @@ export class Extensions {
     for (const extension of this.#all) extension.programsListed?.(m, ws, message);
   }
 
+  pendingWorkChanged(m: SchedulerMachine, ws: WorkerState, message: PendingWorkChanged): void {
+    for (const extension of this.#all) extension.pendingWorkChanged?.(m, ws, message);
+  }
+
   copiesChanged(m: SchedulerMachine): void { // hot: per batch
     for (const extension of this.#copying) extension.copiesChanged?.(m);
   }
@@ -375,6 +384,10 @@ export class Extensions {
   groupEnded(m: SchedulerMachine, group: TaskGroup): void {
     assert(group.taskCount === 0, "`groupEnded` was called for a group that still has tasks");
     for (const extension of this.#ending) extension.groupEnded?.(m, group);
+  }
+
+  clientResumed(m: SchedulerMachine, cs: ClientState): void {
+    for (const extension of this.#all) extension.clientResumed?.(m, cs);
   }
 
   clientLeft(m: SchedulerMachine, cs: ClientState): void {

@@ -208,6 +208,12 @@ function ownMessages(): unknown[] {
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
     [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
     [
+      {
+        op: "pending-work",
+        program: "Client-fuzz",
+        pending: { kind: "write", description: "fetch" },
+        lost: "why",
+      },
       { op: "rows-counted", key: "inc-1", run: "a", seconds: 1, steps: [{ name: "f", done: 2, failed: 1 }] },
       { op: "permits-used", key: "inc-1", run: "a", asked: 4, granted: 3, started: 2, ended: 1 },
       { op: "retry-after", key: "inc-1", seconds: 1.5 },
@@ -282,6 +288,12 @@ function ownMessages(): unknown[] {
     [{ op: "key-finished", key: "inc-1" }, { op: "check-reads", run_id: 1, keys: ["inc-1"] }],
     [{ op: "locate-positions", positions: ["0123456789abcdef:1:20"] }],
     [{ op: "still-wanted", status: "error", keys: ["inc-1"] }, { op: "resumed" }],
+    [{
+      op: "pending-work",
+      program: "Client-fuzz",
+      pending: { kind: "write", description: "fetch" },
+      lost: "why",
+    }],
     [{ op: "job-cancelled", reason: "its job was cancelled" }, { op: "exit-code", code: 1 }],
     [{ op: "durable", number: 3 }, { op: "durable", number: 4, failure: "the disk is full" }],
     [{ op: "uncommitted", key: "inc-1", epoch: 1 }, { op: "durable", number: 4, epoch: 2 }],

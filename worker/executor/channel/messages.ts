@@ -6,6 +6,7 @@ import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import type { PermitsGranted, TaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
 import type { ConsoleReport } from "../output_limit.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";
@@ -120,6 +121,7 @@ export type ThreadReport<Large = ArrayBufferLike> =
     readonly text: string;
   }
   | ConsoleReport
+  | PendingWorkChanged
   | {
     /** A running task has a report for the scheduler. */
     readonly op: "task-report";

@@ -28,6 +28,8 @@ import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/slots.ts";
 import { hideChecks, withoutChecks } from "./guards/cancellation_checks.ts";
 import { TaskActors } from "./actors/task_actors.ts";
+import { watchIo } from "./pending_work/watch_io.ts";
+import { WorkTracker } from "./pending_work/work_tracker.ts";
 import { ProxiedConnections } from "./proxied_connections.ts";
 import { TaskChannels } from "./task/task_channels.ts";
 import type { ActiveTasks } from "./task/active_tasks.ts";
@@ -102,6 +104,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
   if (settings.loopChecks) hideChecks();
+  const work = new WorkTracker(() => loop.tasks.origin(), post);
   const builtins = new Builtins();
   const inputs = new SharedInputs(
     settings,
@@ -113,8 +116,12 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    // Reject a task's actor calls when the task must stop. Its client's waits use the same promise.
-    stopOfCaller: () => loop.tasks.caller() && loop.tasks.noteClient().stopped,
+    caller() {
+      const task = loop.tasks.caller() && loop.tasks.noteClient();
+      // An actor's own call must not wait for the calls that it makes, which may be waiting for it.
+      return task && settings.keepsState ? { ...task, beforeEnd: undefined } : task;
+    },
+    begin: (name) => work.begin(name, "write"),
   });
   const globals = new ReplacedGlobals();
   const noteAwait = (isAwaiting: boolean) => {
@@ -122,7 +129,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     onAwait(isAwaiting);
   };
   const output = new ConsoleLimit(post);
-  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals, output };
+  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals, output, work };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   findProgramBy(() => loop.program);
   findTaskContextBy(() => loop.tasks.origin() !== undefined);
@@ -164,7 +171,8 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   });
   captureConsole((level, text) => output.write(level, text, loop.tasks.slot));
 
-  const throwerOf = trackTimerErrors(loop.tasks.origin);
+  const throwerOf = trackTimerErrors(loop.tasks.origin, (timer, callback) => work.addTimer(timer, callback));
+  watchIo(work);
   keepContextOfTimeouts();
   // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
   // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
@@ -172,6 +180,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   // have left them.
   const onStray = (error: unknown, thrower: ReturnType<typeof throwerOf>): void => {
     if (thrower !== undefined && loop.failAwaited(thrower, error)) return THREAD.giveUp(thrower.hash, error);
+    if (thrower !== undefined) work.noteUncaught(thrower, error);
     const who = thrower === undefined ? "a task" : `task "${keyText(thrower.key)}"`;
     let text = "(the error can't be formatted)";
     try {

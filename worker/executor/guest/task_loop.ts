@@ -33,6 +33,7 @@ import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
 import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
 import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
+import type { WorkTracker } from "./pending_work/work_tracker.ts";
 import { RunSpans } from "./task/run_spans.ts";
 import { TaskSampler } from "./profiling/task_sampler.ts";
 import { WaitMeter } from "./task/wait_meter.ts";
@@ -62,6 +63,13 @@ const IDLE_INSPECTION_MS = 20;
  * because the worker replaces the thread when the whole grace period is over.
  */
 const GRACE_SHARE = 0.9;
+
+/**
+ * Number of microtasks for which a task's last outcome is held. An unawaited function often awaits a few
+ * settled promises before it starts its work, which must be reported first. The number is limited, because
+ * such a function may also loop forever.
+ */
+const SETTLE_TURNS = 32;
 
 const now = performance.now.bind(performance);
 
@@ -97,6 +105,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly globals: ReplacedGlobals;
   /** Holds back console output, which must be reported before the outcomes. */
   readonly output: { flush(): void };
+  /** Tracks the work that tasks leave pending. */
+  readonly work: WorkTracker;
 }
 
 /**
@@ -129,6 +139,8 @@ export class TaskLoop<Large> {
   #program: Program = programOf(NO_PROGRAM);
   /** Whether code that can replace globals has run since `#program` changed. */
   #mayHaveReplaced = false;
+  /** Whether a task that does more than read its inputs has ended since the last `#flushSettled`. */
+  #mayHaveMicrotasks = false;
   /** The task that ran last. */
   #previous: Pick<TaskRun, "key" | "hash"> | undefined = undefined;
   /** Whether {@linkcode TaskLoop.#run} is running or scheduled. */
@@ -194,6 +206,7 @@ export class TaskLoop<Large> {
     if (this.#flushTimer !== undefined) clearTimeout(this.#flushTimer);
     this.#flushTimer = undefined;
     this.#parts.output.flush();
+    this.#parts.work.flush();
     if (this.#outcomes.size === 0) return;
     this.#parts.post(this.#outcomes.take());
   }
@@ -346,7 +359,7 @@ export class TaskLoop<Large> {
     if (this.#previous !== undefined) { // keep only the key and hash, to release the task's inputs
       this.#previous = { key: this.#previous.key, hash: this.#previous.hash };
     }
-    this.flush();
+    this.#flushSettled();
     if (this.#hasEnded) this.#collectIfDue(now());
     this.#parts.governor.ledger.setBusy(false);
     this.#inspectionTimer ??= setTimeout(() => {
@@ -355,6 +368,20 @@ export class TaskLoop<Large> {
       if (!this.#isInspected) this.#inspect(this.#previous);
       this.#parts.governor.whenIdle(() => !this.#isScheduled && this.tasks.awaited.size === 0);
     }, IDLE_INSPECTION_MS / 2).unref();
+  }
+
+  /** Flushes outcomes; after `SETTLE_TURNS` if their tasks may have left microtasks. */
+  #flushSettled(): void { // hot: per batch
+    if (!this.#mayHaveMicrotasks) return this.flush();
+    this.#mayHaveMicrotasks = false;
+    void (async () => {
+      try {
+        for (let turn = 0; turn < SETTLE_TURNS; turn++) await null;
+        this.flush();
+      } catch (error) {
+        this.#markUnusable(`internal error in the task loop: ${String(error)}`, undefined);
+      }
+    })();
   }
 
   /** Flushes outcomes soon, while asynchronous tasks are in progress. */
@@ -367,17 +394,19 @@ export class TaskLoop<Large> {
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
   }
 
-  /** Runs a task. If its function returns a promise, the task continues asynchronously. */
+  /** Runs a task. It continues asynchronously if its function returns a promise, or has called an actor. */
   #begin(run: TaskRun): void { // hot: per task
     this.tasks.current = run;
     this.tasks.noteRunner();
     try {
       const value = this.#callWithClasses(run);
-      if (!isPromiseLike(value)) return this.#succeed(run, value);
+      if (!isPromiseLike(value) && run.clientEnd === undefined) return this.#succeed(run, value);
       this.tasks.current = undefined;
       void this.#await(run, value);
     } catch (error) {
-      this.#fail(run, error);
+      if (run.clientEnd === undefined) return this.#fail(run, error);
+      this.tasks.current = undefined;
+      void this.#await(run, Promise.reject(error));
     }
   }
 
@@ -410,7 +439,7 @@ export class TaskLoop<Large> {
     return this.tasks.inContext(run, () => callWithin(most, () => fn(...args), onTimeout));
   }
 
-  async #await(run: TaskRun, promise: PromiseLike<unknown>): Promise<void> {
+  async #await(run: TaskRun, promise: unknown): Promise<void> {
     const { onAwait } = this.#parts;
     (run.hasSeceded ? this.tasks.seceded : this.tasks.awaited).add(run);
     this.tasks.noteRunner();
@@ -441,7 +470,7 @@ export class TaskLoop<Large> {
     }
   }
 
-  /** Waits for the unawaited subtasks of a task whose function has settled, unless the task must stop. */
+  /** Waits for the unawaited subtasks and actor calls of a task that has settled, unless it must stop. */
   async #finishClients(run: TaskRun): Promise<void> {
     const finishers = run.clientEnd?.finishers ?? [];
     while (finishers.length > 0 && !run.isEnded && !this.#slots.mustStop(run.slot)) {
@@ -465,7 +494,7 @@ export class TaskLoop<Large> {
     // Report the outcome now if no queued task is left to trigger a flush. Do so too if the task can't be
     // rerun or was long, because a user's timer may block the thread before the next flush.
     const isUrgent = this.#settings.keepsState || now() - run.start > UNBATCHED_MS;
-    if (this.#next === this.#queue.length || isUrgent) this.flush();
+    if (this.#next === this.#queue.length || isUrgent) this.#flushSettled();
     this.#runSoon();
   }
 
@@ -473,7 +502,7 @@ export class TaskLoop<Large> {
   failAwaited(run: TaskRun, error: unknown): boolean {
     if (run.isEnded || !(this.tasks.awaited.has(run) || this.tasks.seceded.has(run))) return false;
     this.#fail(run, error);
-    this.#forgetAwaited(run);
+    this.tasks.context.exit(() => this.#forgetAwaited(run)); // the loop's timers are not this task's work
     return true;
   }
 
@@ -558,6 +587,7 @@ export class TaskLoop<Large> {
    * only because its thread is closing gets no outcome, and runs again elsewhere.
    */
   #stop(run: TaskRun, error: unknown): void {
+    this.#parts.work.noteStopped(run);
     const order = this.#slots.stopRequestFor(run.slot);
     if (order === StopRequest.none) return this.#end(run);
     if (this.#inspect(run)?.isRepaired === false) return;
@@ -574,6 +604,9 @@ export class TaskLoop<Large> {
     this.#spans?.end(run, error);
     Atomics.store(this.#slots.states, run.slot, SlotState.finished);
     run.end();
+    this.#parts.work.noteEnded(run);
+    // An actor's reply is not held: leftover code could block the thread, and the call can't be repeated.
+    this.#mayHaveMicrotasks ||= run.fn?.onlyReads !== true && !this.#settings.keepsState;
     this.tasks.current = undefined;
     this.#previous = run;
     this.#hasEnded = true;

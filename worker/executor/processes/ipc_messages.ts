@@ -11,6 +11,7 @@ import {
 } from "../../../protocol/messages/types/field_validators.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import { isLineLevel } from "../../../protocol/messages/streams/job_output.ts";
+import { parsePendingWork } from "../../../protocol/messages/streams/pending_work.ts";
 import { parseTaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
@@ -233,6 +234,8 @@ function taskReport(
     case "task-report":
       check(typeof slot === "number" && isRecord(record["report"]));
       return { op, slot, report: parseTaskReport(record["report"]) };
+    case "pending-work":
+      return parsePendingWork(record);
     case "proxy":
       return { op, message: linkMessage(record["message"], arena) };
     case "ready":

@@ -15,6 +15,7 @@ import {
 } from "../connection_proxy.ts";
 import type { ExecutorOptions } from "../executor.ts";
 import type { PermitsGranted } from "../../../protocol/messages/streams/running_tasks.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { Tenancy } from "../programs.ts";
 import type { Exit, Outcomes } from "../supervisor/events.ts";
@@ -47,18 +48,20 @@ export abstract class GuestHandle<Large> {
   /** Whether the runner has announced its exit. Without a culprit, a finished task's code caused it. */
   #hasAnnouncedExit = false;
   readonly #options: GuestOptions;
+  readonly #onPendingWork: RunnerHost["onPendingWork"];
   readonly #sandbox: ProxiedSandbox | undefined;
   #proxy: ProxyServer | undefined = undefined;
 
   /** `sandbox` has the permissions of a process; a thread has none of its own. */
   protected constructor(
-    { runner, programs, send }: RunnerHost,
+    { runner, programs, send, onPendingWork }: RunnerHost,
     options: GuestOptions,
     sandbox?: ProxiedSandbox,
   ) {
     this.tenancy = new Tenancy(programs);
     this.runner = runner;
     this.send = send;
+    this.#onPendingWork = onPendingWork;
     this.#options = options;
     this.#sandbox = sandbox;
   }
@@ -100,9 +103,11 @@ export abstract class GuestHandle<Large> {
   protected onReport(
     report:
       | Extract<ThreadReport, { op: "exit" | "stray" | "log" | "secede" | "proxy" | "task-report" }>
+      | PendingWorkChanged
       | SamplerReport,
   ): void {
     if (report.op === "proxy") return this.#onProxyMessage(report.message);
+    if (report.op === "pending-work") return this.#onPendingWork(report);
     if (report.op === "sampling" || report.op === "sampled") return this.onSamplerReport?.(report);
     if (report.op === "stray") {
       const kind = this.#sandbox === undefined ? "thread" : "process";

@@ -8,6 +8,12 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import { mergeSampled, type SampledTasks } from "../../../protocol/messages/monitoring/sampled_calls.ts";
 import type { PermitsGranted } from "../../../protocol/messages/streams/running_tasks.ts";
+import {
+  mostImportant,
+  type PendingWork,
+  type ProgramWork,
+} from "../../../protocol/messages/streams/pending_work.ts";
+import { PendingWorkTable } from "../../../protocol/messages/streams/pending_work_table.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { NOBODY, SLOTS } from "../channel/slots.ts";
 import type {
@@ -70,6 +76,8 @@ export interface RunnerHost {
   readonly programs: Programs;
   /** Passes an event to the supervisor, and carries out the instructions. */
   readonly send: (event: RunnerEvent) => void;
+  /** Records the runner's report of pending work. */
+  readonly onPendingWork: (work: ProgramWork) => void;
 }
 
 /** The common part of the thread and process executors. Subclasses start the runners. */
@@ -89,6 +97,8 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
   #next = 0;
   /** Outcomes that will be reported in the next microtask. */
   #pending: ExecutionOutcome[] = [];
+  readonly #work = new PendingWorkTable<Runner>();
+  readonly #kind: SupervisorOptions["kind"];
   readonly #started = Promise.withResolvers<void>();
   readonly #pollMs: number;
   #cancelPolls: (() => void) | undefined = undefined;
@@ -117,6 +127,11 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
     this.#options = options;
     this.#clock = clock;
     this.#pollMs = POLL_MS[own.kind];
+    this.#kind = own.kind;
+  }
+
+  get pendingWork(): PendingWork | null {
+    return mostImportant(this.handles.keys().map((runner) => this.#work.ofSource(runner)));
   }
 
   /** Starts a thread or process. */
@@ -234,6 +249,7 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
       this.#cancelTimer?.();
       this.supervisor.handle({ op: "close" }, this.#clock.now());
       await Promise.all(Array.from(this.handles.values(), (handle) => handle.shutDown()));
+      for (const runner of this.handles.keys()) this.#dropWork(runner);
       this.handles.clear();
     });
   }
@@ -260,7 +276,22 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
 
   protected sendFrom(runner: Runner, event: RunnerEvent): void { // hot: per batch
     this.send({ op: "runner", runner, event });
-    if (event.op === "exited") this.handles.delete(runner);
+    if (event.op !== "exited") return;
+    this.handles.delete(runner);
+    this.#dropWork(runner);
+  }
+
+  #noteWork(runner: Runner, work: ProgramWork): void {
+    const change = this.#work.update(runner, work);
+    if (change !== undefined) this.#options.onPendingWork?.(this, change);
+    this.sendFrom(runner, { op: "pending-work", hasWork: this.#work.ofSource(runner) !== null });
+  }
+
+  #dropWork(runner: Runner): void {
+    for (const change of this.#work.removeSource(runner, `its ${this.#kind} ended`)) {
+      if (change.lost !== null) logger.warning(`Lost a write: ${change.lost}`);
+      this.#options.onPendingWork?.(this, change);
+    }
   }
 
   /** Passes an event to the supervisor, and carries out all pending instructions. */
@@ -330,7 +361,9 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
       case "start": {
         const { runner } = instruction;
         const send = (event: RunnerEvent) => this.sendFrom(runner, event);
-        return void this.handles.set(runner, this.launch({ runner, programs: this.programs, send }));
+        const onPendingWork = (work: ProgramWork) => this.#noteWork(runner, work);
+        const host = { runner, programs: this.programs, send, onPendingWork };
+        return void this.handles.set(runner, this.launch(host));
       }
       case "started":
         return this.#started.resolve();
@@ -342,9 +375,11 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
         return this.#handleOf(instruction.runner).interrupt(instruction.task, instruction.isDue);
       case "count-stops":
         return this.#handleOf(instruction.runner).countStops();
+      case "disconnect":
+        this.#handleOf(instruction.runner).disconnect();
+        return this.#dropWork(instruction.runner);
       case "close":
       case "terminate":
-      case "disconnect":
         return this.#handleOf(instruction.runner)[instruction.op]();
       case "log": {
         const { level, text, functionHash } = instruction;

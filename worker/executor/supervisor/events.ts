@@ -52,6 +52,8 @@ export type RunnerEvent =
   | { readonly op: "withdrawn"; readonly slots: readonly number[] }
   /** A task has opened a client. */
   | { readonly op: "client-opened" }
+  /** Its ended tasks have left work pending, or that work has finished. */
+  | { readonly op: "pending-work"; readonly hasWork: boolean }
   /** Its programs have left. It is replaced soon; at once if `isUrgent`, which frees its memory. */
   | { readonly op: "spent"; readonly isUrgent: boolean }
   /** A process can run no more tasks, and must be killed. */

@@ -63,11 +63,12 @@ class TaskList extends IntrusiveOrderedSet<Task> {
  * - `active`: in the pool, and takes tasks.
  * - `retired`: replaced, and finishes its remaining tasks.
  * - `spare`: replaced and idle. Like a retired runner, it may return to the pool.
+ * - `finishing`: takes no tasks, and is closed when its pending work has finished, or at its deadline.
  * - `closing`: idle, and asked to exit.
  * - `stopping`: forced to exit. It keeps its place in the pool until it has.
  * - `lost`: a thread that did not exit, because it is in a synchronous call.
  */
-export type Phase = "active" | "retired" | "spare" | "closing" | "stopping" | "lost";
+export type Phase = "active" | "retired" | "spare" | "finishing" | "closing" | "stopping" | "lost";
 
 /** The code for which a runner was given up. Times are in milliseconds. */
 export interface Abandonment {
@@ -94,7 +95,7 @@ export class Runner {
   /** Tasks that were added, and are not sent yet. */
   unsent: Task[] = [];
   phase: Phase = "active";
-  /** When a closing or stopping runner must have exited. */
+  /** When a finishing runner is closed, or a closing or stopping one must have exited. */
   deadline = Infinity;
   /** Set if the runner is stopped because of code that does not end. Its exit is then no crash. */
   abandonment: Abandonment | undefined = undefined;
@@ -106,6 +107,8 @@ export class Runner {
   isSpent = false;
   /** Whether one of its tasks has opened a client. */
   hasHadClients = false;
+  /** Whether its ended tasks have left timers, reads or writes pending. */
+  hasPendingWork = false;
   /** Whether it has yet to skip tasks that were withdrawn, and so is still busy with something else. */
   isBlocked = false;
   /** Whether a seceded task seems to occupy it: a task is queued, and no other is running. */
@@ -138,7 +141,7 @@ export class Runner {
     this.#freeSlots = Array.from({ length: slots }, (_, i) => slots - 1 - i);
   }
 
-  /** Whether it was not asked to exit. */
+  /** Whether it is not on its way to an exit. */
   get isWorking(): boolean {
     return this.phase === "active" || this.phase === "retired" || this.phase === "spare";
   }

@@ -2,6 +2,7 @@
  * The supervisor's runners: decides when one is started, replaced in good order, kept as a spare or closed.
  */
 
+import { PENDING_WORK_MS } from "../../../protocol/messages/streams/pending_work.ts";
 import type { Threads } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 import type { Instruction } from "./events.ts";
@@ -21,6 +22,8 @@ const CLOSE_MS = 5000;
  * closes just after its program has left, and should not wait for threads to start.
  */
 const REPLACE_MS = 100;
+/** Maximum number of finishing runners per thread of the worker. Each holds 10 to 50 MB. */
+const FINISHING_MAX = 8;
 /** Number of consecutive start-up failures after which a runner is not replaced. */
 const START_FAILURES_MAX = 3;
 /** Milliseconds after such failures until a queued task causes another attempt, unless no runner is left. */
@@ -208,7 +211,7 @@ export class RunnerPool {
     if (phase === "active") {
       if (isUsedUp && runner.isReady) this.exchange(runner, runner.sandbox, now); // before a task needs it
     } else if (isUsedUp || taskCount === 0 || (runner.isSpent && !runner.hasHadClients)) {
-      this.#close(runner, now);
+      this.#finish(runner, now);
     } else if (phase === "retired") {
       runner.phase = "spare";
       this.#spares.add(runner, now);
@@ -217,16 +220,25 @@ export class RunnerPool {
 
   /** Closes the spare runners that are too old, too many or too large. */
   closeSurplus(now: number): void {
-    for (const runner of this.#spares.takeSurplus(now)) this.#close(runner, now);
+    for (const runner of this.#spares.takeSurplus(now)) this.#finish(runner, now);
   }
 
-  #close(runner: Runner, now: number): void {
+  /** Closes an idle runner once its pending work has finished. */
+  #finish(runner: Runner, now: number): void {
+    if (!runner.hasPendingWork) return this.close(runner, now);
+    this.setExiting(runner, "finishing", now + PENDING_WORK_MS);
+    const finishing = [...this.all].filter(({ phase }) => phase === "finishing");
+    if (finishing.length > FINISHING_MAX * this.#options.nthreads) this.close(finishing[0] as Runner, now);
+  }
+
+  /** Asks an idle runner to exit. */
+  close(runner: Runner, now: number): void {
     this.setExiting(runner, "closing", this.#options.kind === "thread" ? now + CLOSE_MS : Infinity);
     this.#emit({ op: "close", runner });
   }
 
   /** Records that a runner must exit by `deadline`. */
-  setExiting(runner: Runner, phase: "closing" | "stopping", deadline: number): void {
+  setExiting(runner: Runner, phase: "finishing" | "closing" | "stopping", deadline: number): void {
     this.#spares.delete(runner);
     runner.phase = phase;
     runner.deadline = deadline;

@@ -135,6 +135,10 @@ export class Supervisor {
       case "client-opened":
         runner.hasHadClients = true;
         return;
+      case "pending-work":
+        runner.hasPendingWork = event.hasWork;
+        if (runner.phase === "finishing" && !event.hasWork) this.#pool.close(runner, this.#now);
+        return;
       case "spent":
         if (this.#options.keepsState) return;
         runner.isSpent = true;
@@ -354,7 +358,8 @@ export class Supervisor {
     for (const runner of [...this.#pool.all]) {
       if (runner.deadline > this.#now) continue;
       runner.deadline = Infinity;
-      if (runner.phase === "closing") this.#abandonUnresponsive(runner);
+      if (runner.phase === "finishing") this.#pool.close(runner, this.#now);
+      else if (runner.phase === "closing") this.#abandonUnresponsive(runner);
       else if (this.#options.kind === "thread") this.#onLost(runner);
       else this.#emit({ op: "terminate", runner });
     }

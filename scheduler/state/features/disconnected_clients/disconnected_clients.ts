@@ -200,6 +200,7 @@ function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
   send("pending", m.promised.wantedBy(cs));
   m.outbox.sendToClient(cs, { op: "resumed" });
   m.features.jobs.reportCancellation(cs);
+  m.extensions.clientResumed(m, cs);
 }
 
 function statusOf(m: SchedulerMachine, ts: TaskState): StillWanted["status"] {

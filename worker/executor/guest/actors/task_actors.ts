@@ -12,6 +12,8 @@ import {
   serializeCall,
   takeCalls,
 } from "../../../../protocol/messages/requests/actor_handles.ts";
+import { UnawaitedCalls } from "../../../../protocol/messages/requests/unawaited_calls.ts";
+import type { ClientTask } from "../../../../runtime/task_client_interface.ts";
 import type { ActorReplies, ActorReply } from "../../../../protocol/messages/requests/actors.ts";
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { TaskArguments } from "../../../../protocol/messages/types/run_spec.ts";
@@ -34,11 +36,21 @@ export interface TaskActorsParts {
    * reply, until it returns false.
    */
   readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => boolean) => void;
-  /**
-   * Returns a promise that resolves when the calling task must stop. A task gets the same promise on each
-   * call. Returns undefined outside a task.
-   */
-  readonly stopOfCaller: () => Promise<void> | undefined;
+  /** Returns the calling task, whose `stopped` is the same promise on each call; undefined outside a task. */
+  readonly caller: () => Caller | undefined;
+  /** Counts a call as pending work until the returned function is called, with any error. */
+  readonly begin?: (name: string) => (error?: unknown) => void;
+}
+
+/** A task that calls actors. */
+type Caller = Pick<ClientTask, "stopped" | "beforeEnd" | "secede">;
+
+/** The calls of one task. */
+interface CallsOfTask {
+  /** The calls that were not answered yet. */
+  readonly open: Set<Call>;
+  /** Undefined if the task does not wait for its unawaited calls, or has finished waiting. */
+  unawaited: UnawaitedCalls | undefined;
 }
 
 /** The actor that calls are for. */
@@ -49,6 +61,8 @@ interface Call {
   readonly method: string;
   readonly args: TaskArguments;
   readonly answer: PromiseWithResolvers<unknown>;
+  /** Ends the call's time as pending work. */
+  readonly end: ((error?: unknown) => void) | undefined;
   /** All pending calls of the calling task; undefined if no task made this call. */
   readonly awaited: Set<Call> | undefined;
 }
@@ -61,8 +75,8 @@ export class TaskActors {
    * keeps the calls in order.
    */
   readonly #queues = new Map<string, Fifo<Call>>();
-  /** The pending calls of each task. The key is the promise that resolves when that task must stop. */
-  readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();
+  /** The calls of each task. The key is the promise that resolves when that task must stop. */
+  readonly #ofTasks = new WeakMap<Promise<void>, CallsOfTask>();
   /** One handle per actor, so that handles can be compared by identity, as in a `Set`. */
   readonly #handles = new Map<string, WeakRef<object>>();
   readonly #collected = new FinalizationRegistry((name: string) => {
@@ -98,11 +112,13 @@ export class TaskActors {
   #call(name: string, target: Target, method: string, given: readonly unknown[]): Promise<unknown> {
     const args = serializeCall(method, given);
     const queue = this.#queues.get(name);
+    const ofTask = this.#ofCaller();
     const call: Call = {
       method,
       args: queue === undefined ? args : snapshotOf(args),
       answer: Promise.withResolvers(),
-      awaited: this.#awaitedByCaller(),
+      end: this.#parts.begin?.(`the actor call "${method}"`),
+      awaited: ofTask?.open,
     };
     call.awaited?.add(call);
     if (queue !== undefined) queue.push(call);
@@ -110,21 +126,22 @@ export class TaskActors {
       this.#send(name, target, [call]);
       this.#queues.set(name, new Fifo());
     }
-    return call.answer.promise;
+    return ofTask?.unawaited?.add(target.actor, method, call.answer.promise) ?? call.answer.promise;
   }
 
   /**
-   * Returns the calling task's pending calls. They are rejected if the task is stopped, so that its thread
-   * need not be replaced.
+   * Returns the calling task's calls. They are rejected if the task is stopped, so that its thread need not
+   * be replaced.
    */
-  #awaitedByCaller(): Set<Call> | undefined {
-    const stop = this.#parts.stopOfCaller();
-    if (stop === undefined) return undefined;
-    const known = this.#awaited.get(stop);
+  #ofCaller(): CallsOfTask | undefined {
+    const task = this.#parts.caller();
+    if (task === undefined) return undefined;
+    const known = this.#ofTasks.get(task.stopped);
     if (known !== undefined) return known;
-    const calls = new Set<Call>();
-    this.#awaited.set(stop, calls);
-    void stop.then(() => giveUp(calls));
+    const calls: CallsOfTask = { open: new Set(), unawaited: task.beforeEnd && new UnawaitedCalls() };
+    this.#ofTasks.set(task.stopped, calls);
+    void task.stopped.then(() => giveUp(calls.open));
+    task.beforeEnd?.(() => finish(task, calls));
     return calls;
   }
 
@@ -151,6 +168,23 @@ export class TaskActors {
   }
 }
 
+/** Waits for the calls that a task has not awaited, and throws if one has failed without a handler. */
+async function finish(task: Caller, calls: CallsOfTask): Promise<void> {
+  const { unawaited } = calls;
+  if (unawaited === undefined) return;
+  for (let pending = unawaited.pending(); pending.length > 0; pending = unawaited.pending()) {
+    try {
+      task.secede(); // the actor may wait for tasks that need this one's slot
+    } catch {
+      // Too many tasks wait already, so this one keeps its slot.
+    }
+    await unawaited.ended(pending);
+  }
+  calls.unawaited = undefined;
+  const error = unawaited.takeError();
+  if (error !== undefined) throw error;
+}
+
 /** Copies arguments that alias the task's arrays, which the task may modify while the call is queued. */
 function snapshotOf(args: TaskArguments): TaskArguments {
   return args instanceof Serialized && isBorrowed(args) ? isolated(args) : args;
@@ -161,7 +195,8 @@ function isWanted(call: Call): boolean {
 }
 
 function giveUp(calls: Set<Call>): void {
-  for (const { method, answer } of calls) {
+  for (const { method, answer, end } of calls) {
+    end?.();
     answer.promise.catch(() => {}); // the task may end without awaiting this call
     answer.reject(new DistributedError("CANCELLED", `Gave up waiting for "${method}": the task was stopped`));
   }
@@ -170,17 +205,19 @@ function giveUp(calls: Set<Call>): void {
 
 /** Settles a call's promise. `reply` is undefined if the actor was lost before the call started. */
 function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undefined): void { // hot: per call
-  const { method, answer, awaited } = call;
+  const { method, answer, awaited, end } = call;
   if (!isWanted(call)) return;
   awaited?.delete(call);
   try {
-    if (reply?.status === "OK") return answer.resolve(deserializeResult(reply.result));
-    const cause = reply?.exception && ERRORS.buildForForwarding(decodeError(reply.exception));
-    if (reply?.status === "error") return answer.reject(cause);
-    answer.reject(
-      new ActorLostError(actor, worker, reply && method, { cause: cause ?? new Error(WHY_LOST) }),
-    );
+    if (reply?.status !== "OK") {
+      const cause = reply?.exception && ERRORS.buildForForwarding(decodeError(reply.exception));
+      if (reply?.status === "error") throw cause;
+      throw new ActorLostError(actor, worker, reply && method, { cause: cause ?? new Error(WHY_LOST) });
+    }
+    answer.resolve(deserializeResult(reply.result)); // throws if the reply can't be decoded
+    end?.();
   } catch (error) {
-    answer.reject(error); // the reply can't be decoded
+    answer.reject(error);
+    end?.(error);
   }
 }

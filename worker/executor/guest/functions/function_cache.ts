@@ -1,5 +1,6 @@
 /** A thread's cache of compiled task functions, with their recent run times. */
 
+import { functionName } from "../../../../protocol/messages/functions/function_name.ts";
 import type { FunctionHash } from "../../../../protocol/messages/types/field_validators.ts";
 import {
   FunctionLoadError,
@@ -30,6 +31,8 @@ export class LoadedFunction {
   readonly #checks: CheckSnippets | undefined;
   #fn: TaskFunction | undefined = undefined;
   #unbatchedRuns = 0;
+  /** Name of the function, once it is compiled. */
+  name = "unknown";
   /** Duration of the longest recent run in milliseconds; `Infinity` before the first run. */
   longest = Infinity;
   /**
@@ -63,6 +66,7 @@ export class LoadedFunction {
       this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
       this.onlyReads = inputUseOfFunction(this.#fn).sharing !== "none";
       this.outlivesRelease = this.onlyReads && this.#body.length <= RELEASED_BYTES_MAX;
+      this.name = functionName(this.#body);
       this.#body = undefined;
       this.isForPython = isForPython(this.#fn);
     }

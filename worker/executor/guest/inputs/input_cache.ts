@@ -33,12 +33,12 @@ export class InputCache<Key, Value> implements Cache {
 
   /**
    * @param heapLimit Bytes of JavaScript heap that all entries may take together. It is never exceeded.
-   * @param later Sets a timer. Default: `setTimeout`.
+   * @param later Sets a timer. Default: an unref'd one, which is no pending work of a task.
    */
   constructor(
     ledger: Ledger,
     heapLimit: number,
-    later: (act: () => void, ms: number) => unknown = setTimeout,
+    later: (act: () => void, ms: number) => unknown = (act, ms) => setTimeout(act, ms).unref(),
   ) {
     this.#ledger = ledger;
     this.#heapLimit = heapLimit;

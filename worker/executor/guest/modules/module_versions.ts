@@ -14,6 +14,7 @@ import { readText } from "../../../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../../../runtime/modules/source_maps.ts";
 import { noteModuleState } from "../guards/cancellation_checks.ts";
 import { fetchModule, stopDownloader } from "./fetch_module.ts";
+import { standInFor, standInSource } from "../pending_work/file_modules.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
 import { prepareModuleChecks, withModuleChecks } from "./module_checks.ts";
 import { noteResolved } from "./import_errors.ts";
@@ -146,9 +147,12 @@ export function setHooks(): void {
         throw new TypeError(`No such built-in module: ${found.url}`); // with hooks, Deno makes an empty one
       }
       trackImport(context.parentURL ?? "", found.url);
-      return found;
+      const standIn = standInFor(found.url, context.parentURL ?? "");
+      return standIn === undefined ? found : { url: standIn, shortCircuit: true };
     },
     load: (url, context, next) => {
+      const standIn = standInSource(url);
+      if (standIn !== undefined) return { format: "module", source: standIn, shortCircuit: true };
       if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
       const module = known.get(url);
       if (module?.upload !== undefined) {

@@ -1,0 +1,235 @@
+/** Wraps the file and network functions of Deno and Node, so that a `WorkTracker` sees their calls. */
+
+import { subscribe } from "node:diagnostics_channel";
+import fs from "node:fs";
+import type { ClientRequest } from "node:http";
+import type { Socket } from "node:net";
+import process from "node:process";
+import type { WorkKind } from "../../../../protocol/messages/streams/pending_work.ts";
+import type { StateOf, WorkTracker } from "./work_tracker.ts";
+
+/** Matches the names of the file functions that change nothing. */
+const READS = /^(?:read|[fl]?stat|real[Pp]ath|access|exists|opendir|glob|seek)/;
+/**
+ * Milliseconds for which a connection counts as busy after a write that its peer has not answered. A database
+ * client sends its next statement only after that answer, but other protocols never answer.
+ */
+const ANSWER_MS = 1000;
+
+const { apply, get, getOwnPropertyDescriptor, getPrototypeOf, defineProperty } = Reflect;
+const now = performance.now.bind(performance);
+
+type Call = (...args: unknown[]) => unknown;
+
+/** Replaces a method, if it exists. `around` gets a function that makes the original call. */
+function wrap<This extends object>(
+  owner: This,
+  key: string,
+  around: (call: () => unknown, self: This, args: unknown[]) => unknown,
+): void {
+  const original: unknown = get(owner, key);
+  if (typeof original !== "function") return;
+  // A proxy keeps the function's name and its properties, such as `fs.realpath.native`.
+  const handler: ProxyHandler<Call> = {
+    apply: (target, self, args) => around(() => apply(target, self, args), self, args),
+  };
+  Reflect.set(owner, key, new Proxy(original as Call, handler));
+}
+
+/** Returns the names of the asynchronous methods that have a synchronous twin: those for files. */
+export function fileMethods(owner: object): string[] {
+  const names = Object.getOwnPropertyNames(owner);
+  return names.filter((name) => names.includes(`${name}Sync`));
+}
+
+function kindOf(fileMethod: string): WorkKind {
+  return READS.test(fileMethod) ? "read" : "write";
+}
+
+/** The wrappers of one thread. */
+class IoWatcher {
+  readonly #tracker: WorkTracker;
+  /** The objects whose methods are wrapped on first use. */
+  readonly #wrapped = new WeakSet<object>();
+  /** The names of the streams that write to files and connections. */
+  readonly #sinks = new WeakMap<object, string>();
+
+  constructor(tracker: WorkTracker) {
+    this.#tracker = tracker;
+  }
+
+  watchDeno(): void {
+    for (const key of fileMethods(Deno)) this.#watch(Deno, key, `Deno.${key}`, kindOf(key));
+    const { prototype: file } = Deno.FsFile;
+    for (const key of fileMethods(file)) this.#watch(file, key, `FsFile.${key}`, kindOf(key));
+    this.#watchWritable(file, "a file");
+    this.#watch(Deno.Command.prototype, "output", "a child process", "read");
+    for (const key of ["connect", "connectTls", "startTls"]) {
+      this.#watch(Deno, key, `Deno.${key}`, "write", (conn) => this.#watchConnections(conn));
+    }
+  }
+
+  watchWeb(): void {
+    this.#watch(globalThis, "fetch", "fetch", "write");
+    for (const key of ["arrayBuffer", "blob", "bytes", "formData", "json", "text"]) {
+      this.#watch(Response.prototype, key, `Response.${key}`, "read");
+    }
+    this.#watchStreams();
+    wrap(WebSocket.prototype, "send", (call, socket) => {
+      const isSending = () => socket.readyState !== socket.CLOSED && socket.bufferedAmount > 0;
+      this.#tracker.add("WebSocket.send", () => isSending() ? "write" : "done");
+      return call();
+    });
+  }
+
+  watchNodeFiles(): void {
+    for (const key of fileMethods(fs)) {
+      wrap(fs, key, (call, _, args) => {
+        const callback = args.at(-1);
+        if (typeof callback !== "function") return call();
+        const end = this.#tracker.begin(`fs.${key}`, kindOf(key));
+        args[args.length - 1] = function (this: unknown, ...results: unknown[]) {
+          end(results[0]);
+          return apply(callback, this, results);
+        };
+        return callOrEnd(call, end);
+      });
+    }
+    // Such a stream opens its file only in a later tick.
+    wrap(fs, "createWriteStream", (call) => {
+      const stream = call() as fs.WriteStream;
+      this.#tracker.add("fs.createWriteStream", () => stream.pending && !stream.destroyed ? "write" : "done");
+      return stream;
+    });
+    const watchHandle = (handle: object) =>
+      this.#once(getPrototypeOf(handle) as object, (prototype) => {
+        for (const key of [...fileMethods(fs), "sync", "datasync"]) {
+          this.#watch(prototype, key, `FileHandle.${key}`, kindOf(key));
+        }
+      });
+    for (const key of fileMethods(fs)) {
+      this.#watch(fs.promises, key, `fs.${key}`, kindOf(key), key === "open" ? watchHandle : undefined);
+    }
+  }
+
+  /** Diagnostics channels announce the first use, because loading `node:net` and `node:http` is slow. */
+  watchNodeNetwork(): void {
+    subscribe("net.client.socket", () => {
+      this.#once(process.getBuiltinModule("node:net").Socket.prototype, (prototype) => {
+        for (const key of ["write", "end"]) {
+          wrap(prototype, key, (call, socket: Socket) => {
+            const answer = untilAnswered(() => socket.bytesRead);
+            const stateOf = () => socket.destroyed ? "done" : socket.writableLength > 0 ? "write" : answer();
+            this.#tracker.add("a write to a socket", stateOf);
+            return call();
+          });
+        }
+      });
+    });
+    const answered = new WeakSet<ClientRequest>();
+    const requestOf = (message: unknown) => (message as { readonly request: ClientRequest }).request;
+    subscribe("http.client.response.finish", (message) => answered.add(requestOf(message)));
+    subscribe("http.client.request.created", (message) => {
+      const request = requestOf(message);
+      this.#tracker.add(
+        "an HTTP request",
+        () => request.destroyed || answered.has(request) ? "done" : "write",
+      );
+    });
+  }
+
+  /** Tracks the promises that a method returns. `onValue` sees each result before the caller does. */
+  #watch(owner: object, key: string, name: string, kind: WorkKind, onValue?: (value: object) => void): void {
+    wrap(owner, key, (call) => this.#track(name, kind, call, onValue));
+  }
+
+  #track(name: string, kind: WorkKind, call: () => unknown, onValue?: (value: object) => void): unknown {
+    const end = this.#tracker.begin(name, kind);
+    const promise = callOrEnd(call, end);
+    if (!(promise instanceof Promise)) return (end(), promise);
+    // The caller gets a derived promise, so that a rejection which it does not handle is still reported.
+    return promise.then((value) => (end(), onValue?.(value), value), (error) => {
+      end(error);
+      throw error;
+    });
+  }
+
+  #once<Owner extends object>(owner: Owner, wrapMethods: (owner: Owner) => void): void {
+    if (this.#wrapped.has(owner)) return;
+    this.#wrapped.add(owner);
+    wrapMethods(owner);
+  }
+
+  /** Wraps the base class of Deno's connections, which only an instance reveals. */
+  #watchConnections(conn: object): void {
+    let base = conn;
+    while (!Object.hasOwn(base, "write")) base = getPrototypeOf(base) as object;
+    this.#once(base, (prototype) => {
+      const reads = new WeakMap<object, number>();
+      wrap(prototype, "read", (call, self) => {
+        return (call() as Promise<unknown>).finally(() => reads.set(self, (reads.get(self) ?? 0) + 1));
+      });
+      wrap(prototype, "write", (call, self) => {
+        this.#tracker.add("a write to a connection", untilAnswered(() => reads.get(self) ?? 0));
+        return this.#track("a write to a connection", "write", call);
+      });
+      this.#watchWritable(prototype, "a connection");
+    });
+  }
+
+  /** Tracks the writes through the `writable` streams of a class, which bypass its method `write`. */
+  #watchWritable(prototype: object, target: string): void {
+    const original = getOwnPropertyDescriptor(prototype, "writable");
+    const sinks = this.#sinks;
+    defineProperty(prototype, "writable", {
+      ...original,
+      get(this: object): object {
+        const stream: object = original?.get?.call(this);
+        sinks.set(stream, `a write to ${target}`);
+        return stream;
+      },
+    });
+  }
+
+  #watchStreams(): void {
+    wrap(ReadableStream.prototype, "pipeTo", (call, _, [sink]) => this.#trackIfSink(sink, call));
+    wrap(WritableStream.prototype, "close", (call, sink) => this.#trackIfSink(sink, call));
+    wrap(WritableStream.prototype, "getWriter", (call, sink) => {
+      const [writer, name] = [call() as object, this.#sinks.get(sink)];
+      if (name !== undefined) this.#sinks.set(writer, name);
+      return writer;
+    });
+    for (const key of ["write", "close"]) {
+      wrap(WritableStreamDefaultWriter.prototype, key, (call, writer) => this.#trackIfSink(writer, call));
+    }
+  }
+
+  #trackIfSink(sink: unknown, call: () => unknown): unknown {
+    const name = this.#sinks.get(sink as object);
+    return name === undefined ? call() : this.#track(name, "write", call);
+  }
+}
+
+function callOrEnd(call: () => unknown, end: () => void): unknown {
+  try {
+    return call();
+  } catch (error) {
+    end();
+    throw error;
+  }
+}
+
+/** Returns the state of a write's answer. A peer that has never sent anything is not expected to answer. */
+function untilAnswered(received: () => number): StateOf {
+  const [before, until] = [received(), now() + ANSWER_MS];
+  return () => before > 0 && received() === before && now() < until ? "read" : "done";
+}
+
+/** Makes `tracker` see the file and network operations of this thread. Call it once, before any task runs. */
+export function watchIo(tracker: WorkTracker): void {
+  const watcher = new IoWatcher(tracker);
+  watcher.watchDeno();
+  watcher.watchWeb();
+  watcher.watchNodeFiles();
+  watcher.watchNodeNetwork();
+}
