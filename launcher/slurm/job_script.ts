@@ -7,6 +7,12 @@ import type {} from "./job_entry.ts"; // for `deno cache`: see `runtime/modules/
 import { logPath } from "./job_log.ts";
 import type { JobRequest, OwnDirective } from "./options.ts";
 
+/**
+ * Keeps other users from reading what tasks print. A umask would also apply to the files that tasks write,
+ * and a folder's default ACL overrides it.
+ */
+const PRIVATE_LOGS = 'for log in /dev/fd/{1,2}; do [ ! -f "$log" ] || chmod go= "$log" || exit; done';
+
 /** Returns the options of `sbatch` for a request, without quotes. */
 export function directivesOf(request: JobRequest): string[] {
   const values: Record<OwnDirective, string | number | true | undefined> = {
@@ -38,6 +44,7 @@ export function jobScript(request: JobRequest, taskLine: string): string {
     "#!/bin/bash",
     ...directivesOf(request).map((directive) => `#SBATCH ${quoted(directive)}`),
     taskLine, // before the prologue, so that neither `set -v` nor an open here-document prints it
+    PRIVATE_LOGS,
     ...request.prologue,
     "", // ends a line of the prologue that is continued by mistake
     `exec ${shellCommand([deno, ...denoRunArguments(module, flags)])} ${memory} < "$0"`,

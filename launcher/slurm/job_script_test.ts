@@ -1,5 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { directivesOf } from "./job_script.ts";
+import { Folder } from "../../tests/support/files/files.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
+import { directivesOf, jobScript } from "./job_script.ts";
 import { jobRequestOf, type SlurmClusterOptions } from "./options.ts";
 
 async function directives(options: Partial<SlurmClusterOptions>): Promise<string[]> {
@@ -25,4 +27,14 @@ Deno.test("directivesOf replaces --mem by the directives that Slurm refuses besi
       given,
     ]);
   }
+});
+
+Deno.test("jobScript makes the job's logs private before its prologue runs, and keeps the umask", async () => {
+  using folder = new Folder();
+  const prologue = ["ls -l out err | cut -c 1-10", "umask"];
+  const request = await jobRequestOf({ cores: 1, walltime: "1h", prologue, remoteDeno: "true" });
+  folder.file("script", jobScript(request, "# task"));
+  const command = ["bash", "-c", "umask 002; bash script >out 2>err"] as const;
+  assertEquals((await runToEnd({ command, cwd: folder.path })).code, 0);
+  assertEquals(Deno.readTextFileSync(`${folder.path}/out`), "-rw-------\n-rw-------\n0002\n");
 });

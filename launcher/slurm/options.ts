@@ -201,11 +201,19 @@ const SLURM_CLUSTER_OPTIONS: Validators<SlurmClusterOptions> = {
 
 const { name: _n, lifetime: _l, lifetimeStagger: _s, ...JOB_WORKER_OPTIONS } = REMOTE_WORKER_OPTIONS;
 
+const UNTRACKED = "the cluster could not keep track of its jobs";
+
 /** The directives with which no cluster can work, with the reason for each. */
-const REFUSED: readonly (readonly [names: RegExp, reason: string])[] = [
-  [/^--array$/, "each job runs one worker, so use scale or adapt to get more"],
-  [/^--(?:quiet|test-only|wait|wrap)$/, "the cluster could not keep track of its jobs"],
-];
+const REFUSED: Readonly<Record<string, string>> = {
+  "--array": "each job runs one worker, so use scale or adapt to get more",
+  "--quiet": UNTRACKED,
+  "--test-only": UNTRACKED,
+  "--wait": UNTRACKED,
+  "--wrap": UNTRACKED,
+};
+
+/** The directives that the cluster must recognize. `sbatch` also takes their abbreviations. */
+const RESERVED = [...OWN_DIRECTIVES, ...Object.keys({ ...ALTERNATIVES, ...REFUSED }), "--error"];
 
 /**
  * Validates the options, and fills in the defaults of the job script.
@@ -222,7 +230,10 @@ export async function jobRequestOf(options: SlurmClusterOptions): Promise<JobReq
   const { cores, memory, queue, account, directives = [], prologue = [] } = options;
   const names = directives.map((directive) => directive.replace(/=.*/s, ""));
   for (const name of names) {
-    const [, reason] = REFUSED.find(([refused]) => refused.test(name)) ?? [];
+    const whole = RESERVED.includes(name) ? undefined : RESERVED.find((one) => one.startsWith(name));
+    const reason = whole === undefined
+      ? REFUSED[name]
+      : `it may be an abbreviation of ${whole}; write it in full`;
     if (reason !== undefined) throw wrongArgument(`${WHAT} refuses the directive ${name}: ${reason}`);
   }
   const omitted = new Set([
