@@ -252,9 +252,9 @@ export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
 
 /**
- * The oldest supported version of each runtime. The TLS client of an older Deno accepts a server that lacks its
- * private key (denoland/deno#36248), and the TLS of Bun 1.3 corrupts busy connections. Bun 1.4 can't find the
- * extra properties of a long typed array quickly.
+ * The oldest supported version of each runtime. The TLS client of an older Deno accepts a server that lacks
+ * its private key (denoland/deno#36248), and the TLS of Bun 1.3 corrupts busy connections. Bun 1.4 can't find
+ * the extra properties of a long typed array quickly.
  */
 const OLDEST_VERSIONS = { Deno: "2.9.10", Node: "26", Bun: "1.5" } as const;
 

@@ -1,8 +1,8 @@
 /**
- * Keeps a certificate from getting a new fingerprint, with which its owner could evade a revocation or a rule.
- * Anybody can change two things without breaking the signature: the encoding of the bytes around the signed
- * part, and an ECDSA signature (r, s), whose "twin" (r, n − s) is valid too. No other trusted algorithm has
- * twins.
+ * Keeps a certificate from getting a new fingerprint, with which its owner could evade a revocation or a
+ * rule. Anybody can change two things without breaking the signature: the encoding of the bytes around the
+ * signed part, and an ECDSA signature (r, s), whose "twin" (r, n − s) is valid too. No other trusted
+ * algorithm has twins.
  */
 
 import { hasSameBytes } from "../../internal/bytes.ts";
