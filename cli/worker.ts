@@ -3,7 +3,7 @@
 import { withoutPort } from "../comm/core/address.ts";
 import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { permissionsFrom } from "../protocol/messages/types/permissions.ts";
-import { holeIn } from "../protocol/messages/types/sandbox.ts";
+import { sandboxFault } from "../runtime/processes/sandbox_fault.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executor_selection.ts";
 import type { Validator } from "../internal/options/validators.ts";
 import { MEMORY_LIMIT, RETIRE_TIMEOUT_MS, THREAD_HEAP } from "../worker/driver/options.ts";
@@ -378,7 +378,8 @@ function executorFromFlags({ text }: ParsedFlags): ExecutorChoice {
   };
   check("executor", "executor", executor);
   check("taskPermissions", "task-permissions", taskPermissions);
-  const hole = holeIn(permissionsFrom(taskPermissions) ?? {});
+  const permissions = permissionsFrom(taskPermissions);
+  const hole = permissions && sandboxFault(permissions);
   if (hole !== undefined) throw new UsageError(`Cannot use --task-permissions: ${hole}`);
   const tasks = tasksPerProcess === undefined ? undefined : Number(tasksPerProcess);
   check("tasksPerProcess", "tasks-per-process", tasks);

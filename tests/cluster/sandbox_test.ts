@@ -1,6 +1,7 @@
 /** Which sandboxes are refused, and what the subtasks of a sandboxed task may do. */
 
 import { assertEquals, assertMatch, assertNotEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import process from "node:process";
 import { ConfigError, LocalCluster, TaskPermissionError, workerClient } from "../../mod.ts";
 import { PERMISSION_NAMES } from "../../protocol/messages/types/permissions.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
@@ -43,6 +44,24 @@ Deno.test("A task fails alone if its permissions can't hold, and runs with those
   for (const permissions of ["read,import", "read=/data,import=jsr.io", EVERYTHING]) {
     assertEquals(await run(permissions), "ran");
   }
+});
+
+Deno.test("A sandbox that limits reading is refused on Windows", async () => {
+  await using cluster = await LocalCluster.start(ONE_PROCESS);
+  await using client = await cluster.connectClient();
+  const run = (permissions: string) => client.with({ permissions }).submit(() => "ran").result();
+  assertEquals(await run("read"), "ran");
+
+  using stack = new DisposableStack();
+  const platform = Object.getOwnPropertyDescriptor(process, "platform") ?? {};
+  stack.defer(() => Object.defineProperty(process, "platform", platform));
+  Object.defineProperty(process, "platform", { value: "win32", configurable: true });
+  for (const permissions of ["none", "read=/data"]) {
+    await assertRejects(() => run(permissions), TaskPermissionError, "can't hold on Windows");
+    const started = () => LocalCluster.start({ ...ONE_PROCESS, taskPermissions: permissions });
+    await assertRejects(started, TypeError, "can't hold on Windows");
+  }
+  assertEquals(await run("read"), "ran");
 });
 
 /** Returns the unrestricted permissions of a task, its subtask, and so on, `depth` levels down. */

@@ -17,7 +17,7 @@ import {
   permissionsFrom,
   type TaskPermissions,
 } from "../../protocol/messages/types/permissions.ts";
-import { holeIn } from "../../protocol/messages/types/sandbox.ts";
+import { sandboxFault } from "../../runtime/processes/sandbox_fault.ts";
 import type { Sampling, StartExecutor } from "../executor/executor.ts";
 
 /** Options that select where tasks run, and with which permissions. */
@@ -177,7 +177,7 @@ function permissionsOf({ taskPermissions }: ExecutorChoice, config: Config): Per
   const name = `${WORKER}.task-permissions`;
   const given = taskPermissions ?? config.get(name) ?? undefined;
   const permissions = permissionsFrom(given);
-  const hole = permissions && holeIn(permissions);
+  const hole = permissions && sandboxFault(permissions);
   if (hole !== undefined) {
     throw taskPermissions === undefined
       ? new ConfigError(`Cannot use "${name}" (${config.origin(name)}): ${hole}`)

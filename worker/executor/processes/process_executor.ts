@@ -10,7 +10,7 @@ import {
   type Permissions,
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
-import { grantedTo, holeIn, type RequestedPermissions } from "../../../protocol/messages/types/sandbox.ts";
+import { grantedTo, type RequestedPermissions } from "../../../protocol/messages/types/sandbox.ts";
 import type { ExecutionRequest, ExecutorOptions, ProcessUsage } from "../executor.ts";
 import { failureOf } from "../failure_and_output_reports.ts";
 import { type RunnerHost, SupervisedExecutor } from "../runners/supervised_executor.ts";
@@ -21,6 +21,7 @@ import type {} from "./entry.ts"; // for `deno install`: see `runtime/modules/pa
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./task_permission_error.ts";
 import { TaskProcess } from "./task_process.ts";
+import { sandboxFault } from "../../../runtime/processes/sandbox_fault.ts";
 import { fetchLibraries, leaksFiles, needsLibraries } from "./deny_npm.ts";
 
 const logger = getLogger("distributed.worker.executor");
@@ -199,6 +200,6 @@ function refusalOf(
       `Cannot run task "${key}" with the permission "${excess}": its worker allows ${name} (--task-permissions)`,
     );
   }
-  const hole = holeIn(requested);
+  const hole = sandboxFault(requested);
   return hole === undefined ? undefined : new TaskPermissionError(`Cannot run task "${key}": ${hole}`);
 }
