@@ -3,7 +3,6 @@
  * run, or on Ctrl-C.
  */
 
-import process from "node:process";
 import { isMainThread } from "node:worker_threads";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
@@ -12,6 +11,7 @@ import type { UnfinishedTasks } from "../../protocol/messages/requests/closing.t
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { findTaskServices } from "../../runtime/task_client_interface.ts";
+import { onInterrupt } from "../exit/interrupt.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -57,13 +57,12 @@ export async function waitWhileClosing(work: ClosingWork, cancel: AbortSignal): 
   const interrupt = () => interruption.reject(new ClosingInterrupted(work));
   // A simulated cluster does not wait in real time, and a task is not the program.
   const isInterruptible = work.clock === systemClock && isMainThread && findTaskServices() === undefined;
-  if (isInterruptible) process.once("SIGINT", interrupt);
+  using _listener = isInterruptible ? onInterrupt(interrupt) : undefined;
   try {
     await Promise.race([work.ended(signal), supervise(work, signal, isInterruptible), interruption.promise]);
   } catch (error) {
     if (!cancel.aborted) throw error;
   } finally {
-    if (isInterruptible) process.off("SIGINT", interrupt);
     over.abort();
   }
 }

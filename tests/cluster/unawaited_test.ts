@@ -379,6 +379,23 @@ Deno.test("Programs with unawaited tasks", async (t) => {
     assertMatch(process.stderr, /RangeError: no title.*Ctrl-C interrupted closing, which cancelled 1 task/s);
   });
 
+  await t.step("the Ctrl-C whose handler calls close does not interrupt it", async () => {
+    using table = new Table();
+    await using process = new TestProcess({
+      command: program(`
+        client.submit(${save}, ${JSON.stringify(table.folder)}, 1);
+        await new Promise((resolve) => {
+          Deno.addSignalListener("SIGINT", () => resolve(client.close()));
+          console.error("serving");
+        });`),
+    });
+    await process.line(/serving/);
+    process.kill("SIGINT");
+    await process.line(/Closing waits/);
+    table.open();
+    assertEquals([(await process.ended).code, table.rows], [0, [1]]);
+  });
+
   await t.step("Ctrl-C makes close reject, and the next one ends the program", async () => {
     await using process = new TestProcess({
       command: program(`
