@@ -612,7 +612,8 @@ export class TaskLoop<Large> {
     this.#hasEnded = true;
     this.#sampler.afterTask(run.slot);
     this.tasks.noteRunner();
-    if (run.isAlone) this.flush(); // or a crash of the next task would convict this suspect
+    // A crash of the next task must not convict a suspect, or lose the outcome of a task that can't rerun.
+    if (run.isAlone || !run.mayRerun) this.flush();
   }
 
   /**
