@@ -135,6 +135,7 @@ export class SchedulerServer {
   readonly #plugins: SchedulerPlugins;
   readonly #fanOutRequests: FanOutRequests;
   readonly #jobAccess: JobAccess;
+  readonly #joining: Joining;
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
@@ -243,7 +244,7 @@ export class SchedulerServer {
       describe,
     });
     fanOut.plugins.restore(facts.of("plugin"));
-    const joining = new Joining(
+    const joining = this.#joining = new Joining(
       { context: commOptions.context, state, driver, peers, clock, journal: journal?.writer.name },
       settings.join,
       facts,
@@ -264,7 +265,7 @@ export class SchedulerServer {
       journaledClientTtl: settings.journaledClientTtl,
       address: () => this.#listener?.contactAddress ?? "" as Address,
       workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
-      onWorkerStream: (address, name) => joining.workerRegistered(address, name),
+      joining,
     });
     this.#scatterRelay = new ScatterRelay({
       pool,
@@ -383,6 +384,7 @@ export class SchedulerServer {
       throw journalInconsistent(writer.name, cause);
     }
     this.#cancelUntrustedJobs();
+    this.#joining.belowCa?.save();
     const refusal = await this.#driver.committed();
     if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);
     this.#isStateSound = true;

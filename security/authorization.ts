@@ -4,6 +4,7 @@
  */
 
 import type { ClientAccess, Grant } from "../protocol/messages/types/access_grant.ts";
+import { ACCESS_LEVELS } from "./access_level.ts";
 import { SecurityError } from "./material/errors.ts";
 import { nearest } from "../internal/options/nearest_name.ts";
 import type { TlsRole } from "./roles.ts";
@@ -42,7 +43,7 @@ export interface Authorization {
 }
 
 const ROLES: readonly unknown[] = ["scheduler", "worker", "client"];
-const ACCESS: readonly unknown[] = ["observe", "submit", "administer"];
+const ACCESS: readonly unknown[] = ACCESS_LEVELS;
 const PATTERNS = ["uri", "dns", "ou", "cn", "fingerprint"] as const;
 const FIELDS: readonly string[] = [...PATTERNS, "role", "access"];
 

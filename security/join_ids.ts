@@ -30,6 +30,8 @@ const CHECK_PRIME = 251;
 const PREFIX = "urn:dask:";
 /** The URI of a token or worker whose tasks may act as clients. */
 const ALLOW_SUBMIT = `${PREFIX}allow-submit`;
+/** The start of the URI that carries `belowCaUntil` through renewals, for a scheduler that has restarted. */
+const BELOW_CA = `${PREFIX}below-ca-until:`;
 
 /** The rights of each kind of peer. They apply with and without authorization rules. */
 export const JOINED_GRANTS: Readonly<Record<JoinedPeer["kind"], Grant>> = {
@@ -75,6 +77,11 @@ export function joinUris(kind: JoinCertificateKind, id: string, allowSubmit: boo
   return [`${PREFIX}${kind}:${id}`, ...allowSubmit ? [ALLOW_SUBMIT] : []];
 }
 
+/** Returns the alternative names that pass a worker's `belowCaUntil` on; none once `nowMs` is past it. */
+export function belowCaUris({ belowCaUntil = 0 }: JoinedPeer, nowMs: number): string[] {
+  return belowCaUntil * 1000 < nowMs ? [] : [BELOW_CA + belowCaUntil];
+}
+
 /** Returns the id that a certificate claims to have as a `kind`; undefined if it has none. */
 export function idIn(certificate: Certificate, kind: JoinCertificateKind): string | undefined {
   const start = `${PREFIX}${kind}:`;
@@ -98,16 +105,32 @@ export function isJoinIssuer(certificate: Certificate): boolean {
 }
 
 /**
- * Explains the refusal of a token whose issuer is not among `anchors`; undefined for any other certificate.
- * The usual advice, to trust its CA, would be unsafe.
+ * Returns the id of the worker issuer that has signed the first certificate of `path`; undefined if none has.
  */
-export function unknownTokenFault(leaf: Certificate, anchors: readonly Certificate[]): string | undefined {
-  const id = idIn(leaf, "token");
+export function workerIssuerOf(path: readonly Certificate[]): string | undefined {
+  const signer = signingIssuer(path);
+  return signer && idIn(signer, "worker-issuer");
+}
+
+function signingIssuer(path: readonly Certificate[]): Certificate | undefined {
+  // The topmost marker counts, because an issuer's key could sign another CA with any marker.
+  return path.findLastIndex(isJoinIssuer) === 1 ? path[1] : undefined;
+}
+
+/**
+ * Explains the refusal of a token or joined worker whose issuer is not among `anchors`; undefined for any
+ * other certificate. The usual advice, to trust its CA, would be unsafe.
+ */
+export function unknownIssuerFault(leaf: Certificate, anchors: readonly Certificate[]): string | undefined {
+  const [token, worker] = [idIn(leaf, "token"), idIn(leaf, "worker") ?? idIn(leaf, "client")];
+  const id = token ?? worker;
   if (id === undefined || anchors.some((ca) => nameText(ca.subject) === nameText(leaf.issuer))) {
     return undefined;
   }
-  return `it shows ${id}, whose issuer is not trusted here: only a scheduler with that issuer in its ` +
-    'configuration ("token-issuer") accepts the token';
+  const who = token === undefined
+    ? "only the scheduler that has its issuer, and that scheduler's workers and clients, accept a joined worker"
+    : 'only a scheduler with that issuer in its configuration ("token-issuer") accepts the token';
+  return `it shows ${id}, whose issuer is not trusted here: ${who}`;
 }
 
 /**
@@ -117,9 +140,10 @@ export function unknownTokenFault(leaf: Certificate, anchors: readonly Certifica
  * @param path Certificates, each followed by its issuer. It must be validated if it is a peer's.
  */
 export function joinedOf(path: readonly Certificate[]): JoinedPeer | undefined {
-  const [leaf, above] = path;
-  // The topmost marker counts, because an issuer's key could sign another CA with any marker.
-  if (leaf === undefined || above === undefined || path.findLastIndex(isJoinIssuer) !== 1) return undefined;
+  const [leaf, above] = [path[0], signingIssuer(path)];
+  if (leaf === undefined || above === undefined) return undefined;
+  const passedOn = leaf.extensions.uris.find((uri) => uri.startsWith(BELOW_CA))?.slice(BELOW_CA.length);
+  const belowCaUntil = path.length > 2 ? leaf.validTo.getTime() / 1000 : Number(passedOn);
   const ofTokens = idIn(above, "token-issuer");
   const issuer = ofTokens ?? idIn(above, "worker-issuer");
   for (const kind of ofTokens === undefined ? ["worker", "client"] as const : ["token"] as const) {
@@ -131,6 +155,7 @@ export function joinedOf(path: readonly Certificate[]): JoinedPeer | undefined {
       token: kind === "token" ? id : tokenIdOf(id),
       issuer,
       allowSubmit: allowsSubmit(leaf),
+      ...belowCaUntil > 0 && { belowCaUntil },
     };
   }
   return undefined;

@@ -3,8 +3,9 @@
  * for both new and open connections. A `PeerTrustPolicy` is immutable: a reload creates a new one.
  */
 
-import type { Grant, JoinedPeer } from "../protocol/messages/types/access_grant.ts";
-import { isJoinIssuer, JOINED_GRANTS, joinedOf } from "./join_ids.ts";
+import { type Grant, grantText, type JoinedPeer, narrower } from "../protocol/messages/types/access_grant.ts";
+import { levelIn } from "./access_level.ts";
+import { isJoinIssuer, JOINED_GRANTS, joinedOf, workerIssuerOf } from "./join_ids.ts";
 import { identityOf } from "./x509/identity.ts";
 import type { AuthorizationRules } from "./authorization.ts";
 import type { RefusalKind } from "./tls_errors.ts";
@@ -23,7 +24,7 @@ export interface Refused {
 
 /** A peer that is accepted. */
 export interface Admitted {
-  /** The peer's role and rights; undefined for an ordinary certificate if there are no rules. */
+  /** The peer's role and rights; undefined if neither rules nor its certificate limit them. */
   readonly grant: Grant | undefined;
   /** The ids of a token or joined worker. */
   readonly joined?: JoinedPeer;
@@ -33,10 +34,31 @@ export interface Admitted {
 
 /** The parts of a policy that come with joining by token. */
 export interface JoiningTrust {
+  /** The worker issuers, which are trusted beside the CAs. */
+  readonly roots?: readonly Certificate[] | undefined;
   /** The CA of tokens, if this role is a scheduler that accepts them. */
   readonly tokenIssuer?: Certificate | undefined;
   /** The `identity` of the only certificate that may be the scheduler's. */
   readonly schedulerIdentity?: string | undefined;
+}
+
+/** What a role has from its scheduler, and so does not apply to that scheduler. */
+export interface SchedulerTerms {
+  /** The scheduler's rules. */
+  readonly rules: AuthorizationRules | undefined;
+  /** The role's revocations without the scheduler's. */
+  readonly ownRevocation: Revocation;
+}
+
+/** How a peer is connected. */
+export interface PeerPlace {
+  /** Whether the peer has connected to a listener for tokens. @default {false} */
+  readonly acceptsTokens?: boolean | undefined;
+  /**
+   * Whether it was dialled as the scheduler. What an earlier scheduler sent may be out of date, so neither
+   * those rules nor the expiry of those revocation lists may keep a role from getting new ones.
+   */
+  readonly isScheduler?: boolean | undefined;
 }
 
 /**
@@ -48,10 +70,11 @@ export class PeerTrustPolicy {
   readonly cas: readonly Certificate[];
   /** Revoked certificates. */
   readonly revocation: Revocation;
-  /** Authorization rules; undefined if every certificate may do everything, as in Dask. */
+  /** The role's own authorization rules; undefined if it has none. */
   readonly rules: AuthorizationRules | undefined;
-  /** The token issuer and the pinned scheduler. */
+  /** The issuers and the pinned scheduler. */
   readonly joining: JoiningTrust;
+  readonly #received: SchedulerTerms | undefined;
 
   /** Combines parts that were already validated. */
   constructor(
@@ -59,17 +82,24 @@ export class PeerTrustPolicy {
     revocation: Revocation,
     rules: AuthorizationRules | undefined,
     joining: JoiningTrust = {},
+    received?: SchedulerTerms,
   ) {
+    this.#received = received;
     this.cas = cas;
     this.revocation = revocation;
     this.rules = rules;
     this.joining = joining;
   }
 
-  /** Returns the trusted CAs, with the token issuer if `acceptsTokens`. */
-  anchors(acceptsTokens: boolean): readonly Certificate[] {
-    const { tokenIssuer } = this.joining;
-    return acceptsTokens && tokenIssuer !== undefined ? [...this.cas, tokenIssuer] : this.cas;
+  /** Whether there are rules, the role's own or its scheduler's. */
+  get hasRules(): boolean {
+    return (this.rules ?? this.#received?.rules) !== undefined;
+  }
+
+  /** Returns the trusted CAs and worker issuers, with the token issuer if `acceptsTokens`. */
+  anchors(acceptsTokens: boolean = false): readonly Certificate[] {
+    const { roots = [], tokenIssuer } = this.joining;
+    return [...this.cas, ...roots, ...acceptsTokens && tokenIssuer !== undefined ? [tokenIssuer] : []];
   }
 
   /** Returns a refusal if a scheduler is pinned, and `identity` is not its identity. */
@@ -81,19 +111,16 @@ export class PeerTrustPolicy {
     };
   }
 
-  /**
-   * Checks the certificate chain of a new peer.
-   *
-   * @param acceptsTokens Whether the peer has connected to a listener for tokens.
-   */
+  /** Checks the certificate chain of a new peer. */
   admit(
     chain: readonly Certificate[],
     demands: Required<PathRequirements>,
-    acceptsTokens: boolean = false,
+    place: PeerPlace = {},
   ): Admitted | Refused {
-    const verdict = this.#judge(chain, this.anchors(acceptsTokens), demands, "");
+    const verdict = this.#judge(chain, place, demands, "");
     if ("kind" in verdict) return verdict;
-    const stale = this.revocation.staleness(verdict.path, demands.now);
+    const dated = (place.isScheduler === true ? this.#received?.ownRevocation : undefined) ?? this.revocation;
+    const stale = dated.staleness(verdict.path, demands.now);
     return stale === undefined
       ? verdict
       : { kind: "revoked", reason: `its certificate ${quoted(chain)} ${stale}` };
@@ -103,19 +130,48 @@ export class PeerTrustPolicy {
    * Checks the peer of an open connection again after a reload. Expiry is ignored: it never closes a
    * connection.
    */
-  keep(chain: readonly Certificate[]): Admitted | Refused {
-    return this.#judge(chain, this.anchors(true), {}, " any more");
+  keep(chain: readonly Certificate[], { isScheduler }: PeerPlace = {}): Admitted | Refused {
+    return this.#judge(chain, { acceptsTokens: true, isScheduler }, {}, " any more");
+  }
+
+  /**
+   * Returns the narrowest of the rights that a certificate has by its own level, by this role's rules, and by
+   * the scheduler's. Returns undefined if none of them applies: it may then do everything, as in Dask.
+   */
+  rightsOf(leaf: Certificate, { isScheduler }: PeerPlace = {}): Grant | Refused | undefined {
+    const access = levelIn(leaf.extensions.uris);
+    let rights: Grant | undefined = access && { role: "client", access };
+    const sources = [
+      [this.rules, '"authorization"'],
+      [isScheduler === true ? undefined : this.#received?.rules, `the scheduler's "authorization"`],
+    ] as const;
+    for (const [rules, source] of sources) {
+      if (rules === undefined) continue;
+      const grant = rules.grant(leaf);
+      if (grant === undefined) {
+        return {
+          kind: "unauthorized",
+          reason: `no rule of ${source} fits its certificate ${quoted([leaf])}`,
+        };
+      }
+      const other = rights ?? grant;
+      rights = narrower(other, grant);
+      if (rights !== undefined) continue;
+      const roles = `is ${grantText(other)}, but ${grantText(grant)} by ${source}`;
+      return { kind: "unauthorized", reason: `its certificate ${quoted([leaf])} ${roles}` };
+    }
+    return rights;
   }
 
   #judge(
     chain: readonly Certificate[],
-    cas: readonly Certificate[],
+    place: PeerPlace,
     demands: PathRequirements,
     since: string,
   ): Admitted | Refused {
     const [leaf] = chain;
     if (leaf === undefined) return { kind: "handshake", reason: "it showed no certificate" };
-    const path = this.#path(chain, cas, demands);
+    const path = this.#path(chain, this.anchors(place.acceptsTokens), demands);
     if (path === undefined) {
       return {
         kind: "handshake",
@@ -129,19 +185,21 @@ export class PeerTrustPolicy {
         : ` (of the CA ${quoted([revoked.certificate])} above it)`;
       return { kind: "revoked", reason: `its certificate ${quoted(chain)}${whose} ${revoked.reason}` };
     }
-    return path.some(isJoinIssuer) ? this.#byIssuer(path) : this.#byRules(leaf, path);
+    return path.some(isJoinIssuer) ? this.#byIssuer(leaf, path, place) : this.#byRules(leaf, path, place);
   }
 
-  /** Judges a certificate below one of the issuers for joining. Rules don't apply to it. */
-  #byIssuer(path: readonly Certificate[]): Admitted | Refused {
+  /** Judges a certificate below one of the issuers for joining. Rules apply only to an observer's. */
+  #byIssuer(leaf: Certificate, path: readonly Certificate[], place: PeerPlace): Admitted | Refused {
     const joined = joinedOf(path);
     if (joined === undefined) {
-      return {
-        kind: "unauthorized",
-        reason: `its certificate ${
-          quoted(path)
-        } is from an issuer for joining, which may not sign such a certificate`,
-      };
+      const issuer = levelIn(leaf.extensions.uris) === "observe" ? workerIssuerOf(path) : undefined;
+      if (issuer === undefined) {
+        const why = "is from an issuer for joining, which may not sign such a certificate";
+        return { kind: "unauthorized", reason: `its certificate ${quoted(path)} ${why}` };
+      }
+      return this.revocation.entries.has(issuer)
+        ? { kind: "revoked", reason: `its certificate ${quoted(path)} is revoked (${issuer})` }
+        : this.#byRules(leaf, path, place);
     }
     const revoked = this.revocation.refusalOfId(joined);
     if (revoked !== undefined) {
@@ -150,16 +208,10 @@ export class PeerTrustPolicy {
     return { grant: JOINED_GRANTS[joined.kind], joined, path };
   }
 
-  #byRules(leaf: Certificate, path: readonly Certificate[]): Admitted | Refused {
-    if (this.rules === undefined) return { grant: undefined, path };
-    const grant = this.rules.grant(leaf);
-    if (grant === undefined) {
-      return {
-        kind: "unauthorized",
-        reason: `no rule of "authorization" fits its certificate ${quoted(path)}`,
-      };
-    }
-    if (grant.role !== "scheduler") return { grant, path };
+  #byRules(leaf: Certificate, path: readonly Certificate[], place: PeerPlace): Admitted | Refused {
+    const grant = this.rightsOf(leaf, place);
+    if (grant !== undefined && "kind" in grant) return grant;
+    if (grant?.role !== "scheduler") return { grant, path };
     return this.refusalAsScheduler(identityOf(leaf), certificateName(leaf)) ?? { grant, path };
   }
 

@@ -47,7 +47,7 @@ export async function authorityOf(folder: string, days: number): Promise<Certifi
       return await Deno.readTextFile(`${folder}/${name}`);
     } catch (cause) {
       throw new Error(
-        `Cannot read "${folder}/${name}", which is needed for signing: make a CA first, without --pair or --issuers`,
+        `Cannot read "${folder}/${name}", which is needed for signing: make a CA first, without --pair`,
         { cause },
       );
     }

@@ -13,6 +13,9 @@ import {
   CertificateAuthority,
   type Pair,
 } from "../../security/material/certificate_authority.ts";
+import { type ClientAccess, grantText } from "../../protocol/messages/types/access_grant.ts";
+import { ACCESS_LEVELS, levelIn, withLevel } from "../../security/access_level.ts";
+import { workerRoot } from "../../security/material/issuer_roots.ts";
 import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
 import type { IssuerPairs } from "../../security/join/issuers.ts";
 import {
@@ -25,7 +28,7 @@ import {
   readText,
   writeFiles,
 } from "./certificate_folder.ts";
-import { createIssuers, issuersOf } from "./create_issuers.ts";
+import { createIssuers, issuersOf, workerIssuerIn } from "./create_issuers.ts";
 import { tlsSchedulerAddress } from "../flags/tls_scheduler_address.ts";
 import {
   type AlternativeNames,
@@ -82,6 +85,11 @@ const FLAGS: Flags = {
     help: "Create only NAME.pem, .key and .yaml, signed by the CA in DIR",
   },
   role: { type: "string", value: "ROLE", help: "Role of --pair: scheduler, worker or client [NAME]" },
+  access: {
+    type: "string",
+    value: "LEVEL",
+    help: "Limit the client of --pair to observe, submit or administer",
+  },
   uri: { type: "string", value: "URI", help: "URI in the certificate of --pair, such as a SPIFFE id" },
   dns: { type: "string", value: "NAME,…", help: "DNS names in the certificate of --pair" },
   ip: { type: "string", value: "ADDRESS,…", help: "IP addresses in the certificate of --pair" },
@@ -147,7 +155,14 @@ async function createPair(folder: string, wanted: WantedPair, days: number, forc
   const { name } = wanted;
   const earlier = await earlierNames(folder, name, `${name}.yaml`);
   const units = earlier?.subject.flatMap(([type, value]) => type === "OU" ? [value] : []) ?? [];
-  const role = wanted.role ?? ROLES.find((one) => units.includes(one)) ?? roleNamed(name, name);
+  const access = wanted.access ?? levelIn(wanted.names.uris) ?? levelIn(earlier?.uris ?? []);
+  const role = wanted.role ?? (wanted.access && "client") ?? ROLES.find((one) => units.includes(one)) ??
+    roleNamed(name, name);
+  if (access !== undefined && role !== "client") {
+    throw new UsageError(
+      `Only a client has an access level, but "${name}" would be a ${role} with "${access}"`,
+    );
+  }
   const authority = await authorityOf(folder, days);
   const { subject: ca, extensions } = parseCertificate(authority.cert);
   // Omit the default host names (such as `localhost`) if the CA has name constraints, which may forbid them.
@@ -157,10 +172,36 @@ async function createPair(folder: string, wanted: WantedPair, days: number, forc
   const organization = ca.flatMap(([type, value]) => type === "O" ? [["O", value] as const] : []);
   const base: Names = earlier ?? { subject: [...organization, ["OU", role], ["CN", name]], ...defaults };
   const names = withGiven(withAttribute(base, "OU", role, ROLES), wanted.names, defaults);
-  const pair = await authority.issue(names.subject, names);
+  const uris = access === undefined ? names.uris : withLevel(names.uris, access);
+  const pair = await issue(authority, { ...names, uris }, days, () => workerIssuerIn(folder));
   const files = [...filesOf(name, pair), ...await configOfPair(folder, name, role, pair)];
   await writeFiles(folder, files, force);
-  printText(pairSummary(folder, name, role, files, authority.validTo));
+  const owner = grantText({ role, access: access ?? "submit" });
+  printText(
+    pairSummary(
+      folder,
+      name,
+      access === undefined ? `a ${role}` : owner,
+      files,
+      parseCertificate(pair.cert).validTo,
+    ),
+  );
+}
+
+/** Issues a certificate. An observer's is from the worker issuer, because Python's workers obey the CA's. */
+async function issue(
+  authority: CertificateAuthority,
+  names: Names,
+  days: number,
+  workerIssuer: () => Promise<Pair>,
+): Promise<Pair> {
+  if (levelIn(names.uris) !== "observe") return await authority.issue(names.subject, names);
+  const root = await workerRoot(await workerIssuer());
+  const { cert, key } = await (await CertificateAuthority.load(root.cert, root.key, days)).issue(
+    names.subject,
+    names,
+  );
+  return { cert: cert + root.cert, key };
 }
 
 /** The flags for a new CA. Those that are undefined keep their values from the folder's files. */
@@ -188,6 +229,9 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
   const id = crypto.getRandomValues(new Uint8Array(3)).toHex();
   const authority = await CertificateAuthority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
   const files = filesOf("ca", { cert: authority.cert, key: await authority.key() });
+  // A scheduler that had no issuers does not begin to accept tokens.
+  const before = texts.get("scheduler");
+  const issuers = before === undefined || hasIssuers(before) ? await issuersOf(authority.cert) : undefined;
   const credentials = {} as Record<Role, Credentials>;
   for (const [base, kept] of earlier) {
     const defaults = base === PER_ROLE.client ? NO_NAMES : namesOfPlace(base);
@@ -196,16 +240,18 @@ async function createAll(folder: string, wanted: WantedCluster, force: boolean):
     if (base === pairs.scheduler && (kept === undefined || wanted.address !== undefined)) {
       names = withHost(names, addressHostPort(address).host);
     }
-    const pair = await authority.issue(names.subject, names);
+    const pair = await issue(
+      authority,
+      names,
+      days,
+      async () => issuers?.pairs.worker ?? await workerIssuerIn(folder),
+    );
     for (const file of filesOf(base, pair)) files.push(file);
     for (const role of ROLES) {
       if (pairs[role] === base) credentials[role] = { "ca-file": authority.cert, ...pair };
     }
   }
 
-  // A scheduler that had no issuers does not begin to accept tokens.
-  const before = texts.get("scheduler");
-  const issuers = before === undefined || hasIssuers(before) ? await issuersOf(authority) : undefined;
   for (const file of issuers?.files ?? []) files.push(file);
 
   const foreign: Role[] = [];
@@ -319,13 +365,14 @@ const SHARED: Pairs = { scheduler: "cluster", worker: "cluster", client: "cluste
 interface WantedPair {
   readonly name: string;
   readonly role: Role | undefined;
+  readonly access: ClientAccess | undefined;
   readonly names: AlternativeNames;
 }
 
 function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
   const { pair: name, role, uri, dns, ip } = text;
   if (name === undefined) {
-    for (const flag of ["role", "uri", "dns", "ip"]) {
+    for (const flag of ["role", "access", "uri", "dns", "ip"]) {
       if (text[flag] !== undefined) {
         throw new UsageError(`--${flag} applies only when creating a single certificate: add --pair NAME`);
       }
@@ -353,7 +400,11 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
     throw new UsageError(`--uri must be a URI, such as spiffe://example.org/worker, not "${uri}"`);
   }
   const names = { dnsNames: list(dns), ipAddresses: list(ip), uris: uri === undefined ? [] : [uri] };
-  return { name, role: role === undefined ? undefined : roleNamed(role, name), names };
+  const access = ACCESS_LEVELS.find((level) => level === text["access"]);
+  if (access !== text["access"]) {
+    throw new UsageError(`--access must be observe, submit or administer, not "${text["access"]}"`);
+  }
+  return { name, access, role: role === undefined ? undefined : roleNamed(role, name), names };
 }
 
 /** Returns the role that `text` names, for the certificate `name`. */
@@ -380,14 +431,14 @@ async function configOfPair(folder: string, name: string, role: Role, pair: Pair
 function pairSummary(
   folder: string,
   name: string,
-  role: Role,
+  owner: string,
   files: readonly NewFile[],
   validTo: Date,
 ): string {
   const at = (file: string) => shellWord(path(folder)(file));
   const names = files.map((file) => file.name);
   const config = names.includes(`${name}.yaml`) ? `  --config ${at(`${name}.yaml`)}\nor\n` : "";
-  return `Made ${names.join(", ")} in ${folder}, for a ${role}, until ${validTo.toISOString()}.
+  return `Made ${names.join(", ")} in ${folder}, for ${owner}, until ${validTo.toISOString()}.
 
 ${config}  ${tlsFlags(folder, name)}
 `;

@@ -13,6 +13,7 @@ import { type Grant, grantText } from "../../protocol/messages/types/access_gran
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { ownFaults, type TlsContext } from "../../security/live/tls_context.ts";
+import type { Refused } from "../../security/peer_trust_policy.ts";
 import { diagnose } from "../../security/x509/explain_rejection.ts";
 import { findPath } from "../../security/x509/path_validation.ts";
 import { probe } from "../../comm/transport/tls/certificate_probe.ts";
@@ -155,22 +156,21 @@ function describeOwn(context: TlsContext, lines: Line[]): void {
   const { certificate, trust } = context;
   lines.push(["own certificate", certificateText(certificate)]);
   for (const why of faultsOf(context)) lines.push(["will be refused", why]);
-  const grant = trust.rules?.grant(certificate);
-  if (trust.rules !== undefined) lines.push(["own role", grantLine(grant)]);
+  const rights = trust.rightsOf(certificate);
+  if (rights !== undefined) lines.push(["own role", grantLine(rights, trust.hasRules)]);
   for (const ca of trust.cas) lines.push(["trusted CA", certificateText(ca)]);
 }
 
 /** Returns the reasons why peers with the same security settings would refuse this client's certificate. */
 function faultsOf({ chain, role, trust }: TlsContext): readonly string[] {
   const verdict = trust.keep(chain);
-  const faults = ownFaults(chain, role, trust.cas, new Date());
+  const faults = ownFaults(chain, role, trust.anchors(), new Date());
   return "kind" in verdict && verdict.kind !== "handshake" ? [...faults, verdict.reason] : faults;
 }
 
-function grantLine(grant: Grant | undefined): string {
-  return grant === undefined
-    ? 'none: no rule of "authorization" fits its certificate'
-    : `by "authorization" ${grantText(grant)}`;
+function grantLine(rights: Grant | Refused, hasRules: boolean): string {
+  if ("kind" in rights) return `none: ${rights.reason}`;
+  return `by ${hasRules ? '"authorization"' : "its certificate"} ${grantText(rights)}`;
 }
 
 /** Describes the peer's certificate chain. Issuers are found by signature, because CAs can share a name. */
@@ -189,7 +189,7 @@ function describeTls({ tls }: Comm, lines: Line[]): void {
   if (grant === undefined) return;
   lines.push([
     "peer's role",
-    joined ? `${grantText(grant)} that joined by ${joined.token}` : grantLine(grant),
+    joined ? `${grantText(grant)} that joined by ${joined.token}` : grantLine(grant, true),
   ]);
 }
 

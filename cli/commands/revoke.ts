@@ -50,11 +50,7 @@ export const REVOKE: Subcommand = {
     await using comm = await reachOwnScheduler(target, "tokens");
     const revoked = await askOn(comm, JOIN_OPERATIONS.revoke, request, target.timeoutMs);
     printText(outcomeText(revoked));
-    const gaps = [
-      ...revoked.python_workers === 0 ? [] : [pythonText(revoked.python_workers)],
-      ...revoked.unsaved === null ? [] : [unsavedText(revoked.id, revoked.unsaved)],
-    ];
-    if (gaps.length > 0) throw new Error(gaps.join("\n"));
+    if (revoked.unsaved !== null) throw new Error(unsavedText(revoked.id, revoked.unsaved));
   },
 };
 
@@ -86,11 +82,6 @@ function outcomeText({ id, workers, saved_in: savedIn }: Revoked): string {
     ...savedIn === null ? [] : [`Saved in the scheduler's file ${savedIn}`],
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
-}
-
-function pythonText(count: number): string {
-  return `The revocation does not reach the cluster's Python workers (${count}). A revoked worker's key can ` +
-    "run code on them until its certificate expires. If it is in the wrong hands, stop them or replace the CA";
 }
 
 function unsavedText(id: string, why: string): string {

@@ -4,6 +4,7 @@
  * back-off.
  */
 
+import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
 import { PLACE_LENGTH_MAX } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { locate } from "../functions/program/call_sites.ts";
 import { assert } from "../../internal/assert.ts";
@@ -44,6 +45,8 @@ export interface DriverParts {
   readonly onEnded?: (states: readonly KeyState[]) => void;
   /** Called when the program's job was cancelled, after its Futures. */
   readonly onJobCancelled?: (reason: string) => void;
+  /** Called with what the scheduler trusts, after the registration and after each change. */
+  readonly onTrust?: (trust: ClusterTrust) => void;
 }
 
 /** The sending side of the connection to the scheduler. */
@@ -71,6 +74,7 @@ export class Driver {
   readonly #clock: Clock;
   readonly #onEnded: DriverParts["onEnded"];
   readonly #onJobCancelled: DriverParts["onJobCancelled"];
+  readonly #onTrust: DriverParts["onTrust"];
   readonly #forgotten: GcTrigger | undefined;
   /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
   readonly #awaitingAck = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
@@ -85,6 +89,7 @@ export class Driver {
   constructor(parts: DriverParts) {
     const { state, clock, connection, watchers, collectsGarbage = true, onEnded, onJobCancelled } = parts;
     this.#onJobCancelled = onJobCancelled;
+    this.#onTrust = parts.onTrust;
     this.watchers = watchers;
     this.#onEnded = onEnded;
     this.#forgotten = collectsGarbage
@@ -178,6 +183,7 @@ export class Driver {
       const report = parseClientReport(message);
       if (report?.op === "event") this.listeners.notify(report);
       else if (report?.op === "job-cancelled") cancellation = report.reason;
+      else if (report?.op === "trust-changed") this.#onTrust?.(report.trust);
       else if (report?.op === "locate-positions") reports.push(placesOf(report));
       else if (report?.op === "pending-work") {
         this.pendingWork.pending = report.pending;

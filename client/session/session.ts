@@ -118,6 +118,7 @@ export class Session {
       collectsGarbage: settings.collectsGarbage,
       onEnded: (states) => this.tasks.onEnded(states),
       onJobCancelled: (reason) => this.#onJobCancelled(reason),
+      onTrust: (trust) => settings.commOptions.context?.receive(trust),
     });
     this.scheduler = new SchedulerClient({ lifecycle, reconnector, driver, pool, clock, isJournaled });
     this.cacheFolders = new UnsharedFolders(this.scheduler);

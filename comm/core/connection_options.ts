@@ -9,6 +9,7 @@ import { ContradictionError } from "../../security/material/errors.ts";
 import type { ParsedAddress } from "./address.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import type { FullConnectionLimits } from "./limits/limits.ts";
+import type { Comm } from "./comm.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 
 /** Retry policy for data requests (`distributed.comm.retry`). */
@@ -33,6 +34,8 @@ export interface CommOptions {
   readonly schedulerSni?: string | undefined;
   /** Tracks the scheduler's current IP address. Default: each connection resolves the host name. */
   readonly route?: SchedulerRoute | undefined;
+  /** Runs on each connection that a `SchedulerSearch` opens, before its caller gets the connection. */
+  readonly onReached?: ((comm: Comm, signal: AbortSignal | undefined) => Promise<void>) | undefined;
   /** Compression that is offered to peers on other hosts. Default: none. */
   readonly compression?: string | null | undefined;
   /** Timeout for connecting: milliseconds, or a string such as `"30s"`, the default. */

@@ -119,6 +119,10 @@ export class SchedulerSearch implements Disposable {
         this.#cancelReport();
         this.#options.commOptions.route?.follow(comm);
         this.#found(`The scheduler at "${comm.peerAddress}" accepted the connection, but did not answer`);
+        await this.#options.commOptions.onReached?.(comm, this.signal).catch((error) => {
+          comm.abort();
+          throw error;
+        });
         return comm;
       } catch (error) {
         this.signal?.throwIfAborted();

@@ -26,7 +26,7 @@ export class JobTokens {
   /** Creates a CA and its issuers, in memory. */
   static async make(): Promise<JobTokens> {
     const authority = await temporaryAuthority();
-    const issuers = await makeIssuers({ cert: authority.cert, key: await authority.key() });
+    const issuers = await makeIssuers(authority.cert);
     return new JobTokens(await temporarySecurity(authority), issuers);
   }
 

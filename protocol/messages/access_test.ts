@@ -96,6 +96,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "submit_job": "SA",
     "join_cluster": "t",
     "renew_certificate": "w",
+    "get_trust": "w",
     "revoke": "A",
     "register_nanny_plugin": "A",
     "register_scheduler_plugin": "A",

@@ -200,8 +200,12 @@ export class PeerRegistry {
   }
 }
 
-function sendAll<Message>(stream: BatchedSend<Message> | undefined, messages: readonly Message[]): void {
-  if (stream === undefined || stream.closed) return; // drop the messages: the peer has disconnected
+/** Sends messages on a peer's stream; drops them if the peer has disconnected. */
+export function sendAll<Message>(
+  stream: Pick<BatchedSend<Message>, "closed" | "send"> | undefined,
+  messages: readonly Message[],
+): void {
+  if (stream === undefined || stream.closed) return;
   try {
     for (const message of messages) stream.send(message); // hot: per message
   } catch (error) {

@@ -1,5 +1,7 @@
-/** The scheduler's side of joining by token: signing, revocation and the updates of workers. */
+/** The scheduler's side of joining by token: signing, revocation and the updates of its peers. */
 
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JOIN_OPERATIONS } from "../../protocol/messages/requests/joining.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -8,8 +10,9 @@ import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { JoinSettings } from "../driver/options.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { CertificateRequests, type RedeemToken } from "./certificate_requests.ts";
+import { CertificatesBelowCa } from "./certificates_below_ca.ts";
 import { type RevocationHost, Revocations } from "./revocations.ts";
-import { TrustUpdates } from "./trust_updates.ts";
+import { type TrustingPeer, TrustUpdates } from "./trust_updates.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -23,6 +26,8 @@ export interface JoinHost extends Omit<RevocationHost, "context" | "updates" | "
 export class Joining {
   /** Handlers by operation. */
   readonly handlers: Handlers<typeof JOIN_OPERATIONS>;
+  /** Undefined without TLS. */
+  readonly belowCa: CertificatesBelowCa | undefined;
   readonly #host: JoinHost;
   readonly #updates: TrustUpdates | undefined;
 
@@ -44,9 +49,15 @@ export class Joining {
     const restored = facts.of("revoked").map(({ id: [id] }) => id);
     const revocations = context && updates &&
       new Revocations({ ...host, context, updates, saveInFile }, restored);
+    this.belowCa = context && new CertificatesBelowCa({ ...host, context }, facts, lifetimeMs);
     this.handlers = {
+      get_trust: () => updates?.current ?? { revoked: [] },
       join_cluster: (request, comm, signal) => requests.answer(request, comm, signal),
-      renew_certificate: (request, comm, signal) => requests.answer(request, comm, signal),
+      renew_certificate: (request, comm, signal) => {
+        const joined = comm.tls?.peer.joined;
+        if (joined !== undefined) this.belowCa?.saw(joined);
+        return requests.answer(request, comm, signal);
+      },
       revoke: (request, comm) => {
         if (revocations !== undefined) return revocations.revoke(request, comm);
         const text =
@@ -56,9 +67,20 @@ export class Joining {
     };
   }
 
-  /** Tells a worker that has just registered whom to trust. Logs a joined worker's id, for `dask revoke`. */
+  /** Takes note of a worker's certificate before it registers. Returns why it is refused, if it is. */
+  workerRefusal(comm: Comm): string | undefined {
+    const joined = comm.tls?.peer.joined;
+    if (joined !== undefined) this.belowCa?.saw(joined);
+    return isPython(comm.peerInfo) ? this.belowCa?.refusal() : undefined;
+  }
+
+  /** Tells a worker or client that has just registered whom to trust. */
+  welcome(peer: TrustingPeer): void {
+    this.#updates?.send([peer]);
+  }
+
+  /** Logs the id of a joined worker that has just registered, for `dask revoke`. */
   workerRegistered(address: Address, name: string): void {
-    this.#updates?.welcome(address);
     const id = this.#host.peers.workers.get(address)?.comm.tls?.peer.joined?.id;
     if (id !== undefined) logger.info(`Worker "${name}" at ${address} has the id ${id}`);
   }

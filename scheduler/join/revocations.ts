@@ -63,7 +63,7 @@ export class Revocations {
     if (saved.unsaved !== null) {
       logger.error(`The revocation of ${id} is not saved, because ${saved.unsaved}`);
     }
-    return { id, workers, python_workers: this.#host.state.workers.ofRuntime("python").length, ...saved };
+    return { id, workers, ...saved };
   }
 
   #idOf({ kind, name }: Revoke): string {
@@ -96,7 +96,7 @@ export class Revocations {
       return peer !== undefined && [joined?.id, joined?.token].includes(id) ? [{ address, name, peer }] : [];
     });
     const trust = context.sharedPolicy();
-    updates.send(ended.map(({ address }) => address), { ...trust, revoked: [...trust.revoked, id] });
+    updates.send(ended.map(({ peer }) => peer), { ...trust, revoked: [...trust.revoked, id] });
     // Expected, so that the tasks that they run are not blamed.
     const removal = {
       expected: true,

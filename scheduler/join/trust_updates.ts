@@ -1,50 +1,47 @@
-/** Tells workers whom the scheduler trusts, when they register and after each change. */
+/** Tells workers and clients whom the scheduler trusts, when they register and after each change. */
 
 import { isDeepStrictEqual } from "node:util";
 import { isPython } from "../../comm/core/handshake.ts";
-import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
-import type { Address } from "../../protocol/messages/types/field_validators.ts";
-import { joinIdKind } from "../../security/join_ids.ts";
+import type { ClusterTrust, TrustChanged } from "../../protocol/messages/requests/joining.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
-import type { PeerRegistry } from "../driver/peer_registry.ts";
+import { type Peer, type PeerRegistry, sendAll } from "../driver/peer_registry.ts";
 
-/** Sends `trust-changed` to the Deno workers of a scheduler that has TLS. */
+/** A worker or a client. */
+export type TrustingPeer = Pick<Peer<TrustChanged>, "comm"> & {
+  readonly stream: Pick<Peer<TrustChanged>["stream"], "closed" | "send" | "hurry">;
+};
+
+/** Sends `trust-changed` to the TypeScript peers of a scheduler that has TLS. */
 export class TrustUpdates {
   readonly #context: TlsContext;
   readonly #peers: PeerRegistry;
-  /** What joined workers were told. */
-  #trust: ClusterTrust;
+  #current: ClusterTrust;
 
   constructor(context: TlsContext, peers: PeerRegistry) {
     this.#context = context;
     this.#peers = peers;
-    this.#trust = context.sharedPolicy();
+    this.#current = context.sharedPolicy();
     context.onChange(() => this.#changed());
   }
 
-  /** Informs a worker that has just registered. It may still have what an earlier scheduler sent. */
-  welcome(address: Address): void {
-    this.send([address], this.#trust);
+  /** What the peers were last told. */
+  get current(): ClusterTrust {
+    return this.#current;
   }
 
-  /** Sends `trust` to joined workers. Other Deno workers have their own files, and get only revoked ids. */
-  send(addresses: Iterable<Address>, trust: ClusterTrust): void {
-    const ids = { revoked: trust.revoked.filter((entry) => joinIdKind(entry) !== undefined) };
-    const concernsAll = this.#context.acceptsJoins || ids.revoked.length > 0;
-    for (const address of addresses) {
-      const comm = this.#peers.workers.get(address)?.comm;
-      if (comm?.tls === undefined || isPython(comm.peerInfo)) continue;
-      const isJoined = comm.tls.peer.joined !== undefined;
-      if (!isJoined && !concernsAll) continue;
-      this.#peers.sendToWorker(address, [{ op: "trust-changed", trust: isJoined ? trust : ids }]);
-      this.#peers.hurry(address); // the context is about to close the connections that it no longer trusts
+  /** Sends `trust` to those of `peers` that can apply it. */
+  send(peers: Iterable<TrustingPeer>, trust: ClusterTrust = this.#current): void {
+    for (const { comm, stream } of peers) {
+      if (comm.tls === undefined || isPython(comm.peerInfo)) continue;
+      sendAll(stream, [{ op: "trust-changed", trust }]);
+      if (!stream.closed) stream.hurry(); // the context may be about to close connections
     }
   }
 
   #changed(): void {
     const trust = this.#context.sharedPolicy();
-    if (isDeepStrictEqual(trust, this.#trust)) return;
-    this.#trust = trust;
-    this.send(this.#peers.workers.keys(), trust);
+    if (isDeepStrictEqual(trust, this.#current)) return;
+    this.#current = trust;
+    this.send([...this.#peers.workers.values(), ...this.#peers.clients.values()]);
   }
 }

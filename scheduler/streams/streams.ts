@@ -66,8 +66,12 @@ export interface StreamsHost extends InboxHost {
   address(): Address;
   /** Plugins for a worker that joins. */
   workerPlugins(runtime: Runtime): PluginBytes;
-  /** Called when a worker's stream begins, before any command is sent on it. */
-  onWorkerStream(address: Address, name: string): void;
+  /** Judges workers by their certificates, and tells new peers whom to trust. */
+  readonly joining: {
+    workerRefusal(comm: Comm): string | undefined;
+    welcome(peer: ClientPeer | WorkerPeer): void;
+    workerRegistered(address: Address, name: string): void;
+  };
 }
 
 /**
@@ -221,6 +225,7 @@ export class Streams {
     const journal = peer.isJournaled && { journal: true };
     const more = { id, relays: verifiesContact, ...terms, ...journal, ...watch.addClient(client, peer) };
     peer.stream.send({ ...start, ...extraFieldsFor(peer.comm, more) });
+    this.#host.joining.welcome(peer);
   }
 
   /** Sends a refusal. It includes the scheduler's id, so that the client can detect a restarted scheduler. */
@@ -286,7 +291,7 @@ export class Streams {
     const failure = await this.#contactFailure(address, registration, comm, first, signal);
     if (failure !== undefined) return await this.#answerUnreachable(address, comm, failure);
     // Check this last, so that no other worker joins between this check and `add-worker`.
-    const misplaced = machines.refusal(location);
+    const misplaced = machines.refusal(location) ?? this.#host.joining.workerRefusal(comm);
     if (misplaced !== undefined) return await this.#refuseWorker(address, comm, misplaced);
     const peer = workerPeer(comm, clock, ({ key, run_id: runId }, reason) => {
       driver.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
@@ -352,7 +357,8 @@ export class Streams {
     );
     peers.workers.set(address, peer);
     watch.addWorker(address, peer, verifiesContact && !isRelayed(address));
-    this.#host.onWorkerStream(address, name);
+    this.#host.joining.welcome(peer);
+    this.#host.joining.workerRegistered(address, name);
     if (runtime === "python") graphs.workerJoined(address);
     return reply;
   }

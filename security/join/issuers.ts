@@ -1,17 +1,15 @@
 /**
- * Creates the two CAs that joining needs.
- *
- * The worker issuer is an intermediate below the cluster's CA. That CA allows no intermediates (path length
- * 0), except self-issued ones, which have its name and a key of their own (RFC 5280, 4.2.1.9). The token
- * issuer is a root of its own, so only a scheduler that names it accepts tokens.
+ * Creates the two CAs that joining needs. Both are roots of their own, because Python's peers give full
+ * access to every certificate below the cluster's CA. TypeScript roles learn the worker issuer from the
+ * scheduler, and only the scheduler trusts the token issuer.
  */
 
-import { joinUris, newJoinId } from "../join_ids.ts";
-import { CLOCK_SKEW_MS, loadSigner, type Pair } from "../material/certificate_authority.ts";
+import { newJoinId } from "../join_ids.ts";
+import { CLOCK_SKEW_MS, type Pair } from "../material/certificate_authority.ts";
 import { SecurityError } from "../material/errors.ts";
-import { parseCertificate } from "../x509/certificate.ts";
-import { keyPem, makeCertificate, makeKeys } from "../x509/issue_certificate.ts";
-import { nameConstraintsFault } from "../x509/path_validation.ts";
+import { issuerRoot } from "../material/issuer_roots.ts";
+import { certificatesOf, sourceOf } from "../material/pem.ts";
+import { keyPem, makeKeys } from "../x509/issue_certificate.ts";
 
 /** New issuers, with their keys. */
 export interface IssuerPairs {
@@ -24,37 +22,20 @@ export interface IssuerPairs {
 }
 
 /**
- * Creates issuers that are valid as long as the cluster's CA `root`.
+ * Creates issuers that are valid as long as the cluster's CA.
  *
- * @throws {SecurityError} If `root` can't sign.
+ * @param ca The cluster's CAs, PEM.
+ * @throws {SecurityError} If none of them is valid any more.
  */
-export async function makeIssuers(root: Pair): Promise<IssuerPairs> {
-  const { certificate, issuer } = await loadSigner(root);
+export async function makeIssuers(ca: string): Promise<IssuerPairs> {
+  const ends = certificatesOf(sourceOf("The CA's certificate file", ca)).map(({ validTo }) => +validTo);
+  const now = Date.now();
+  if (!ends.some((end) => end > now)) throw new SecurityError("There is no CA that is still valid");
   const id = newJoinId("issuer");
-  const validFrom = new Date(Date.now() - CLOCK_SKEW_MS);
-  const common = { ca: true, pathLength: 0, validFrom, validTo: certificate.validTo };
-  const [workerKeys, tokenKeys] = [await makeKeys(), await makeKeys()];
-  const worker = await makeCertificate({
-    ...common,
-    subject: issuer.name,
-    uris: joinUris("worker-issuer", id),
-    publicKey: workerKeys.publicKey,
-    issuer,
-  });
-  if (nameConstraintsFault([parseCertificate(worker), certificate]) !== undefined) {
-    throw new SecurityError("The CA's name constraints forbid URIs, which hold the ids of joined workers");
-  }
-  const name = [["CN", `tokens of ${id}`]] as const;
-  const token = await makeCertificate({
-    ...common,
-    subject: name,
-    uris: joinUris("token-issuer", id),
-    publicKey: tokenKeys.publicKey,
-    issuer: { name, keys: tokenKeys },
-  });
-  return {
-    id,
-    worker: { cert: worker, key: await keyPem(workerKeys) },
-    token: { cert: token, key: await keyPem(tokenKeys) },
+  const period = { validFrom: new Date(now - CLOCK_SKEW_MS), validTo: new Date(Math.max(...ends)) };
+  const make = async (kind: "worker-issuer" | "token-issuer"): Promise<Pair> => {
+    const keys = await makeKeys();
+    return { cert: await issuerRoot(kind, id, keys, period), key: await keyPem(keys) };
   };
+  return { id, worker: await make("worker-issuer"), token: await make("token-issuer") };
 }

@@ -1,7 +1,7 @@
 /** Signs the certificates of a worker that joins or renews. The scheduler chooses all of their names. */
 
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
-import { joinUris, newWorkerId } from "../join_ids.ts";
+import { belowCaUris, joinUris, newWorkerId } from "../join_ids.ts";
 import { TlsContext } from "../live/tls_context.ts";
 import { CLOCK_SKEW_MS, loadSigner, type Pair, type Signer } from "../material/certificate_authority.ts";
 import { SecurityError } from "../material/errors.ts";
@@ -54,7 +54,7 @@ export async function signRequest(
     await makeCertificate({
       // Not "OU=client": a peer that knows no ids would apply its rules, by default that of an administrator.
       subject: [["OU", kind === "worker" ? kind : "tasks"], ["CN", id]],
-      uris: joinUris(kind, id, requester.allowSubmit),
+      uris: [...joinUris(kind, id, requester.allowSubmit), ...belowCaUris(requester, now)],
       usages: kind === "worker" ? ["serverAuth", "clientAuth"] : ["clientAuth"],
       validFrom: new Date(now - CLOCK_SKEW_MS),
       validTo,

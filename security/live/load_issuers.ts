@@ -19,15 +19,17 @@ const REMEDY = 'make both issuers with "dask certs FOLDER --issuers --force"';
 export interface Issuers {
   /** The id of both, `issuer-I`. */
   readonly id: string;
-  /** The intermediate CA that signs the certificates of joined workers, with its key. */
+  /** The root that signs the certificates of joined workers, with its key. */
   readonly worker: Pair;
+  /** The cluster's CA, if the worker issuer in the settings is its intermediate, as 0.3 made them. */
+  readonly formerCa: Certificate | undefined;
   /** The CA of tokens. The scheduler does not need its key. */
   readonly token: Certificate;
 }
 
 /**
- * Returns the issuers that `security` names; undefined if it names none. After a change of the CA they are
- * useless, which is only logged, because the rest of the cluster works without them.
+ * Returns the issuers that `security` names; undefined if it names none. An intermediate ends with its
+ * CA, which is only logged, because the rest of the cluster works without issuers.
  *
  * @throws {SecurityError} If a field is missing, or a file can't be read or is not the issuer's.
  */
@@ -53,15 +55,18 @@ export async function loadIssuers(
   if (!keyBelongsTo(key, worker.certificate)) {
     throw new SecurityError(`The private key of ${keyFile.label} does not belong to ${worker.label}`);
   }
-  if (!cas.some((ca) => isSignedBy(worker.certificate.raw, ca))) {
+  const signer = [worker.certificate, ...cas].find((ca) => isSignedBy(worker.certificate.raw, ca));
+  if (signer === undefined) {
     logger.warning(
       `No worker can join by token, because no CA in "tlsCaFile" signed ${worker.label}: ${REMEDY}`,
     );
     return undefined;
   }
+  const { workerRoot } = await import("../material/issuer_roots.ts");
   return {
     id: worker.id,
-    worker: { cert: certificatePem(worker.certificate), key },
+    worker: await workerRoot({ cert: certificatePem(worker.certificate), key }),
+    formerCa: signer === worker.certificate ? undefined : signer,
     token: token.certificate,
   };
 }

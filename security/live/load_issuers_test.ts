@@ -1,9 +1,11 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { JoinPki } from "../../tests/support/pki/join_pki.ts";
+import { testFile } from "../../tests/support/stored.ts";
+import { loadConfig } from "../../runtime/config/load.ts";
 import { portable } from "../inline_files.ts";
 import { SecurityError } from "../material/errors.ts";
-import { Security } from "../security.ts";
+import { configuredSecurity, Security } from "../security.ts";
 import { loadTlsContext, TlsContext } from "./tls_context.ts";
 
 const [pki, other] = [await JoinPki.make(), await JoinPki.make()];
@@ -22,17 +24,13 @@ Deno.test("loadTlsContext refuses issuers that are incomplete, mixed up, or ordi
   }
 });
 
-Deno.test("a scheduler keeps running without joins once the CA of its issuers is replaced", async () => {
+Deno.test("a scheduler keeps running without joins once the CA above its issuer of 0.3 is replaced", async () => {
   using log = new LogWatch();
-  const context = await loadTlsContext(pki.security, "scheduler");
-  assertEquals([context.acceptsJoins, log.lines], [true, []]);
-  const { worker, token } = pki.issuers;
-  await context.reload({
-    ...other.security,
-    tlsWorkerIssuerCert: worker.cert,
-    tlsWorkerIssuerKey: worker.key,
-    tlsTokenIssuerCert: token.cert,
-  });
+  const stored = configuredSecurity(loadConfig({ path: testFile("0.3.0/scheduler.yaml"), env: {} }));
+  const context = await loadTlsContext(stored, "scheduler");
+  assertEquals(context.acceptsJoins, true);
+  const { tlsCaFile = "", tlsSchedulerCert = "", tlsSchedulerKey = "" } = other.security;
+  await context.reload({ ...stored, tlsCaFile, tlsSchedulerCert, tlsSchedulerKey });
   await log.line(/No worker can join by token.*--issuers --force/);
   assertEquals([context.acceptsJoins, context.trust.anchors(true).length], [false, 1]);
 });

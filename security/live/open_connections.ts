@@ -20,6 +20,8 @@ export interface OpenConnection {
   readonly chain: readonly Certificate[];
   /** Role and rights of the peer. */
   readonly grant: Grant | undefined;
+  /** Whether the peer was dialled as the scheduler. */
+  readonly isScheduler?: boolean;
   /** Aborts the connection with the given reason. */
   readonly end: (reason: Error) => void;
 }
@@ -59,7 +61,7 @@ export class OpenConnections {
    */
   recheck(trust: PeerTrustPolicy, refusals: Refusals): void {
     for (const connection of [...this.#connections]) {
-      const reason = reasonToClose(trust.keep(connection.chain), connection);
+      const reason = reasonToClose(trust.keep(connection.chain, connection), connection);
       if (reason === undefined) continue;
       const error = policyRefusal(connection.peer, reason);
       logger.warning(`Closed a connection: ${error.message}`);

@@ -4,6 +4,7 @@
  */
 
 import { AuthorizationRules, checkAuthorization } from "../authorization.ts";
+import { idIn } from "../join_ids.ts";
 import type { Pair } from "../material/certificate_authority.ts";
 import { SecurityError } from "../material/errors.ts";
 import { keyBelongsTo, privateKeyOf } from "../material/keys.ts";
@@ -45,10 +46,15 @@ export function withPair(loaded: LoadedContext, pair: Pair): LoadedContext {
  */
 export function withPolicy(
   loaded: LoadedContext,
-  { revoked, rules, crls = [], ca }: SharedPolicy,
+  { revoked, rules, crls = [], ca, roots }: SharedPolicy,
 ): LoadedContext {
   const own = loaded.trust;
   const cas = ca === undefined ? own.cas : certificatesOf(sourceOf("The scheduler's CA", ca));
+  const issuers = roots?.flatMap((root) => certificatesOf(sourceOf("The scheduler's root", root)));
+  // Without the marker, the certificates below a root would count as ordinary ones.
+  if (issuers?.some((root) => idIn(root, "worker-issuer") === undefined) === true) {
+    throw new SecurityError("The scheduler's policy has a root that is not a worker issuer");
+  }
   if (cas.length === 0) throw new SecurityError("The scheduler's policy has no CA");
   const lists = crls.flatMap((der) => parseLists(der, "The scheduler's policy"));
   const trust = new PeerTrustPolicy(
@@ -57,8 +63,9 @@ export function withPolicy(
       ...own.revocation.entries,
       ...checkRevoked(revoked),
     ]),
-    rules === undefined ? own.rules : new AuthorizationRules(checkAuthorization({ rules })),
-    own.joining,
+    own.rules,
+    { ...own.joining, ...issuers && { roots: issuers } },
+    { rules: rules && new AuthorizationRules(checkAuthorization({ rules })), ownRevocation: own.revocation },
   );
   return { ...loaded, trust, material: { ...loaded.material, ca: cas.map(certificatePem) } };
 }

@@ -3,6 +3,7 @@
  * clear message, rather than making connections fail later.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { grantText } from "../../protocol/messages/types/access_grant.ts";
@@ -15,7 +16,7 @@ import {
 import { SecurityError } from "../material/errors.ts";
 import type { Pair } from "../material/certificate_authority.ts";
 import { certificatePem, certificatesOf, isPemText, readPems, type Source } from "../material/pem.ts";
-import { idIn } from "../join_ids.ts";
+import { idIn, isShortLived } from "../join_ids.ts";
 import type { SharedPolicy } from "../shared_policy.ts";
 import { type Issuers, loadIssuers } from "./load_issuers.ts";
 import { withPair, withPolicy } from "./overrides.ts";
@@ -30,7 +31,14 @@ import type { TlsContextOptions } from "../handshake_policy.ts";
 import { PeerTrustPolicy } from "../peer_trust_policy.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
 import { forRole, ISSUER_FIELDS, ROLE_FIELDS, type TlsRole } from "../roles.ts";
-import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
+import {
+  type Certificate,
+  certificateName,
+  fingerprint256,
+  isSame,
+  parseCertificate,
+} from "../x509/certificate.ts";
+import { isSignedBy } from "../x509/signatures.ts";
 import { isRsa, keyBelongsTo, keyProblem, privateKeyOf } from "../material/keys.ts";
 
 const logger = getLogger("distributed.security");
@@ -222,17 +230,25 @@ export class TlsContext implements TlsContextOptions {
    * @throws {SecurityError} If the policy is invalid; then nothing changes.
    */
   receive(policy: SharedPolicy): void {
-    this.#change(this.#own, policy);
+    const { ca: _, ...withoutCa } = policy;
+    // Only a joined worker has no file of CAs that somebody could update.
+    const received = isShortLived(this.certificate) ? policy : withoutCa;
+    if (!isDeepStrictEqual(received, this.#received)) this.#change(this.#own, received);
   }
 
-  /** Returns the CAs, rules and revocations that are in force, for another role to `receive`. */
+  /** Returns a scheduler's CAs, roots, rules and revocations, for another role to `receive`. */
   sharedPolicy(): SharedPolicy {
-    const { rules, revocation } = this.trust;
+    const { rules, revocation, joining: { roots = [] } } = this.trust;
+    // A scheduler's rules need not match its own certificate, but workers must accept its connections.
+    const itself = rules?.grant(this.certificate) === undefined
+      ? [{ fingerprint: fingerprint256(this.certificate.raw), role: "scheduler" } as const]
+      : [];
     return {
       ca: this.#loaded.material.ca.join(""),
       revoked: [...revocation.entries],
       crls: revocation.lists.map(({ raw }) => raw),
-      ...rules && { rules: rules.given },
+      roots: roots.map(certificatePem),
+      ...rules && { rules: [...rules.given, ...itself] },
     };
   }
 
@@ -315,11 +331,9 @@ async function load(
   const issuers = role === "scheduler" ? await loadIssuers(checked, cas) : undefined;
   const trust = await loadTrust(checked, cas, given, issuers, before?.trust.revocation);
   // A token is not from the cluster's CA, and only the scheduler can tell whether it is valid.
-  const refusals = idIn(own, "token") === undefined
-    ? refusalsOf(given, role, certFile.label, cas, trust)
-    : [];
+  const refusals = idIn(own, "token") === undefined ? refusalsOf(given, role, certFile.label, trust) : [];
   for (const refusal of refusals) logger.warning(refusal);
-  const old = refusals.length > 0 ? stillAccepted(before, role, cas, trust) : undefined;
+  const old = refusals.length > 0 ? stillAccepted(before, role, trust) : undefined;
   if (old !== undefined) logger.warning(`The ${role} keeps its old certificate, which peers accept`);
   const chain = old?.options.chain ?? given;
   const { tlsMinVersion: minVersion = "1.2", tlsMaxVersion: maxVersion = "1.3" } = checked;
@@ -370,11 +384,15 @@ async function loadTrust(
   const { tlsCrlFile, tlsRevoked = [], authorization } = security;
   const lists = tlsCrlFile === undefined ? [] : await readLists(tlsCrlFile);
   checkLists(lists, [...cas, ...chain.slice(1)], new Date(), (list) => held?.has(list) ?? false);
+  // Until the scheduler names the roots, a role from a worker issuer knows that one.
+  const roots = issuers === undefined
+    ? chain.slice(1).filter((one) => idIn(one, "worker-issuer") !== undefined && isSignedBy(one.raw, one))
+    : [parseCertificate(issuers.worker.cert)];
   return new PeerTrustPolicy(
     cas,
     new Revocation(lists, tlsRevoked),
     authorization === undefined ? undefined : new AuthorizationRules(authorization),
-    { tokenIssuer: issuers?.token, schedulerIdentity: security.tlsSchedulerIdentity },
+    { roots, tokenIssuer: issuers?.token, schedulerIdentity: security.tlsSchedulerIdentity },
   );
 }
 
@@ -484,10 +502,9 @@ function refusalsOf(
   chain: readonly Certificate[],
   role: TlsRole,
   source: string,
-  cas: readonly Certificate[],
   trust: PeerTrustPolicy,
 ): string[] {
-  const refusals = ownFaults(chain, role, cas, new Date()).map((why) =>
+  const refusals = ownFaults(chain, role, trust.anchors(), new Date()).map((why) =>
     `${source}: peers that trust the same CA will refuse this ${role}: ${why}`
   );
   const verdict = trust.keep(chain);
@@ -507,11 +524,10 @@ function refusalsOf(
 function stillAccepted(
   before: LoadedContext | undefined,
   role: TlsRole,
-  cas: readonly Certificate[],
   trust: PeerTrustPolicy,
 ): LoadedContext | undefined {
   if (before === undefined) return undefined;
-  return refusalsOf(before.options.chain, role, "", cas, trust).length === 0 ? before : undefined;
+  return refusalsOf(before.options.chain, role, "", trust).length === 0 ? before : undefined;
 }
 
 function isValidNow({ validFrom, validTo }: Certificate): boolean {

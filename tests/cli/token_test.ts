@@ -35,7 +35,9 @@ async function signedFor(path: string, text: string): Promise<string | undefined
   const { context } = await loadCommOptions(undefined, "scheduler", loadConfig({ path, env: {} }));
   assert(context !== undefined);
   const { cert, id } = decodeToken(text);
-  const verdict = context.trust.admit([parseCertificate(cert)], { now: new Date(), purpose: "client" }, true);
+  const verdict = context.trust.admit([parseCertificate(cert)], { now: new Date(), purpose: "client" }, {
+    acceptsTokens: true,
+  });
   if ("kind" in verdict || verdict.joined === undefined) return undefined;
   return (await signRequest(context, verdict.joined, (await makeRequest(id)).request, 3_600_000)).workerCert;
 }
@@ -66,9 +68,11 @@ Deno.test("dask token writes a private file, for certificates that pass OpenSSL'
   assertMatch(stderr, new RegExp(`^Made ${id} for ${address}, until .*\nKeep it secret.*\n$`));
 
   const chain = folder.file("joined.pem", await signedFor(config, text) ?? "");
-  const verify = ["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", `${folder.path}/ca.pem`];
-  const verified = await runToEnd({ command: ["openssl", ...verify, "-untrusted", chain, chain] });
-  assertEquals(verified.code, 0, verified.stderr);
+  const verify = ["openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-untrusted", chain] as const;
+  const verifyBy = (ca: string) =>
+    runToEnd({ command: [...verify, "-CAfile", `${folder.path}/${ca}`, chain] });
+  const [byIssuer, byCa] = [await verifyBy("worker-issuer.pem"), await verifyBy("ca.pem")];
+  assertEquals([byIssuer.code, byCa.code], [0, 2], byIssuer.stderr);
   for (const role of ["worker", "client"]) {
     assert(!Deno.readTextFileSync(`${folder.path}/${role}.yaml`).includes("-issuer:"));
   }

@@ -1,6 +1,6 @@
-/** A join token is useless at Python's peers. Run by `deno task test interop`. */
+/** A join token, and what it obtains, is useless at Python's peers. Run by `deno task test interop`. */
 
-import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { CommAuthError, Config, Scheduler } from "../../mod.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
@@ -11,7 +11,7 @@ import { JoinPki } from "../support/pki/join_pki.ts";
 import { roleCommand, runToEnd } from "../support/processes.ts";
 import { startDaskWorker } from "../support/python/python.ts";
 
-Deno.test("Python's worker refuses a token, accepts a joined worker, and is sent no revocations", async () => {
+Deno.test("Python's worker refuses a token, a joined worker and its tasks, and does not fail a revocation", async () => {
   using folder = new Folder();
   const pki = await JoinPki.make();
   const { security } = pki;
@@ -38,9 +38,12 @@ Deno.test("Python's worker refuses a token, accepts a joined worker, and is sent
   ];
   const revoke = ["revoke", "--token", newJoinId("token"), scheduler.address, "--timeout=2m"];
   const { code, stderr } = await runToEnd({ command: roleCommand("dask.ts", [...revoke, ...administrator]) });
-  assertEquals(code, 1);
-  assertStringIncludes(stderr, "does not reach the cluster's Python workers (1)");
-  await using comm = await dialAs(address, (await join(scheduler.address, token)).security, "worker");
+  assertEquals(code, 0, stderr);
+  const member = await join(scheduler.address, token);
+  for (const role of ["worker", "client"] as const) {
+    await assertRejects(() => dialAs(address, member.security, role), CommAuthError);
+  }
+  await using comm = await dialAs(address, security, "worker");
   assertEquals(new TextDecoder().decode(await call(comm, WORKER_OPERATIONS.ping, {})), "pong");
   assertEquals(Object.keys(scheduler.identity().workers), [address], python.stderr);
 });

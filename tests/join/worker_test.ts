@@ -85,14 +85,17 @@ Deno.test("Worker has the scheduler's rules before it listens, also when it star
   const options = { identityDirectory, nthreads: 1 };
   for (const more of [{ join: await cluster.token() }, {}]) {
     await using membership = await Membership.start(undefined, { ...options, ...more }, systemPlatform);
-    assert(membership.credentials.commOptions.context.trust.rules !== undefined);
+    assert(membership.credentials.commOptions.context.trust.hasRules);
   }
   const worker = await cluster.worker(options);
-  assertEquals(await accepts(worker.address, stranger, "client"), false);
-  assertEquals(await accepts(worker.address, cluster.pki.security, "client"), true);
+  assertEquals(await accepts(worker.address, stranger, "client", cluster.pki.issuers.worker.cert), false);
+  assertEquals(
+    await accepts(worker.address, cluster.pki.security, "client", cluster.pki.issuers.worker.cert),
+    true,
+  );
 });
 
-Deno.test("Workers and nannies apply revocations: joined ones all, ordinary ones the ids", async () => {
+Deno.test("Workers and nannies apply the scheduler's revocations, joined or not", async () => {
   using log = new LogWatch();
   await using cluster = await TokenCluster.start();
   const { pki, scheduler, client } = cluster;
@@ -106,7 +109,7 @@ Deno.test("Workers and nannies apply revocations: joined ones all, ordinary ones
   ) => [nanny.address, nanny.workerAddress, worker?.address] as Address[];
   const [joined, ordinary] = [addressesOf(joinedNanny, workers[0]), addressesOf(ordinaryNanny, workers[1])];
   const served = (addresses: typeof joined, security: Security, role: "client" | "worker") =>
-    Promise.all(addresses.map((address) => accepts(address, security, role)));
+    Promise.all(addresses.map((address) => accepts(address, security, role, pki.issuers.worker.cert)));
   const all = [...joined, ...ordinary];
   assertEquals(await served(all, outcast.security, "worker"), all.map(() => true));
 
@@ -119,7 +122,7 @@ Deno.test("Workers and nannies apply revocations: joined ones all, ordinary ones
   const now = [...addressesOf(joinedNanny, workers[0]), ...addressesOf(ordinaryNanny, workers[1])];
   assertEquals(await Promise.all([served(now, outcast.security, "worker"), served(now, user, "client")]), [
     now.map(() => false),
-    [false, false, false, true, true, true],
+    now.map(() => false),
   ], log.lines.join("\n"));
 });
 
@@ -218,7 +221,7 @@ Deno.test("Worker ignores a configured client certificate, which would give its 
   await assertRejects(() => cluster.client.submit(submitTask).result(), Error, "--allow-submit");
 });
 
-Deno.test("Worker applies its configured revocations, and its configured rules if the scheduler has none", async () => {
+Deno.test("Worker applies its configured revocations, and its configured rules", async () => {
   await using cluster = await TokenCluster.start();
   const { pki } = cluster;
   const [revoked, stranger] = [await clientOf(pki, "client"), await clientOf(pki, "strangers")];
@@ -227,7 +230,9 @@ Deno.test("Worker applies its configured revocations, and its configured rules i
     "distributed.comm.tls.authorization": pki.rules,
   };
   const { address } = await cluster.worker({ join: await cluster.token(), config });
-  const served = [pki.security, revoked, stranger].map((security) => accepts(address, security, "client"));
+  const served = [pki.security, revoked, stranger].map((security) =>
+    accepts(address, security, "client", pki.issuers.worker.cert)
+  );
   assertEquals(await Promise.all(served), [true, false, false]);
 });
 

@@ -60,7 +60,13 @@ Deno.test("Scheduler gives each holder of a token its own id for seven days, ren
   const token = await PKI.token(scheduler.address);
   const [first, second] = await Promise.all([join(scheduler.address, token), join(scheduler.address, token)]);
   assertNotEquals(first.id, second.id);
-  assertEquals(first.trust, { ca: PKI.authority.cert, revoked: ["1f"], crls: [], rules: PKI.rules.rules });
+  assertEquals(first.trust, {
+    ca: PKI.authority.cert,
+    revoked: ["1f"],
+    crls: [],
+    roots: [PKI.issuers.worker.cert],
+    rules: PKI.rules.rules,
+  });
   assertEquals(Math.round(secondsLeft(first.security) / 3600), 7 * 24);
   const renewed = await renew(scheduler.address, first);
   assertEquals([renewed.id, renewed.security.tlsClientCert], [first.id, undefined]);
@@ -86,7 +92,7 @@ Deno.test("Scheduler takes the lifetime from its setting, and keeps the right to
   }
 });
 
-Deno.test("Scheduler tells joined workers all that it trusts, and other workers the revoked ids", async () => {
+Deno.test("Scheduler tells joined and ordinary workers all that it trusts, and each change", async () => {
   await using scheduler = await start({ security: { ...security, tlsRevoked: ["1f", OTHER_ID] } });
   const { address } = scheduler;
   const member = await join(address, await PKI.token(address));
@@ -96,14 +102,13 @@ Deno.test("Scheduler tells joined workers all that it trusts, and other workers 
     Promise.all(
       [joined, ordinary].map(async (worker) => (await worker.command("trust-changed", nth))["trust"]),
     );
-  assertEquals(await told(1), [member.trust, { revoked: [OTHER_ID] }]);
+  assertEquals(await told(1), [member.trust, member.trust]);
 
   await scheduler.reloadSecurity(); // changes nothing, and so sends nothing
   const { id } = await PKI.joined();
   await revoke(address, security, "worker", id);
-  assertEquals(await told(2), [{ ...member.trust, revoked: ["1f", OTHER_ID, id] }, {
-    revoked: [OTHER_ID, id],
-  }]);
+  const changed = { ...member.trust, revoked: ["1f", OTHER_ID, id] };
+  assertEquals(await told(2), [changed, changed]);
 
   await scheduler.reloadSecurity({ ...security, authorization: PKI.rules });
   const { trust } = await joined.command("trust-changed", 3);

@@ -369,6 +369,6 @@ Deno.test("A revoked worker ends with an error that says so, also under a nanny"
   const unreported = await assertRejects(() => nanny.finished, DistributedError);
   assertMatch(
     unreported.message,
-    /refuses this worker: its certificate "CN=leaked,O=test" is most likely revoked/,
+    /refuses this worker: its certificate "CN=leaked,O=test" is (most likely )?revoked/,
   );
 });

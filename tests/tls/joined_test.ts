@@ -12,6 +12,7 @@ import { securityMetrics } from "../../comm/http/process_metrics.ts";
 import { exposition, metricsWith } from "../../comm/http/prometheus_format.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
+import { withLevel } from "../../security/access_level.ts";
 import { makeRequest } from "../../security/join/certificate_request.ts";
 import { signRequest } from "../../security/join/sign_request.ts";
 import { decodeToken, tokenContext } from "../../security/join/token.ts";
@@ -102,8 +103,15 @@ async function signedBy(
   return { cert: cert + by.cert, key: await keyPem(keys) };
 }
 
+/** Returns the context of a role that has learned the worker issuer from its scheduler. */
+async function informed(security: Security, role: "client" | "worker"): Promise<TlsContext> {
+  const context = await loadTlsContext(security, role);
+  context.receive({ revoked: [], roots: [pki.issuers.worker.cert] });
+  return context;
+}
+
 function asWorker({ cert, key }: Pair): Promise<TlsContext> {
-  return loadTlsContext({ tlsCaFile: pki.authority.cert, tlsWorkerCert: cert, tlsWorkerKey: key }, "worker");
+  return informed({ tlsCaFile: pki.authority.cert, tlsWorkerCert: cert, tlsWorkerKey: key }, "worker");
 }
 
 Deno.test("a token, a joined worker and its tasks get their rights from the issuer, with and without rules", async () => {
@@ -167,6 +175,8 @@ Deno.test("the key of an issuer can sign nothing but its own kind of certificate
     signedBy(worker, { subject: parseCertificate(worker.cert).subject, uris, ca: true });
   const cases: Readonly<Record<string, Pair>> = {
     "the scheduler's names": await signedBy(worker, { subject }),
+    "a client that may submit": await signedBy(worker, { subject, uris: withLevel([], "submit") }),
+    "an observer from the token issuer": await signedBy(token, { subject, uris: withLevel([], "observe") }),
     "a token from the worker issuer": await signedBy(worker, { subject, uris: tokenUris }),
     "a worker from the token issuer": await signedBy(token, { subject, uris: workerUris }),
     "no id from the token issuer": await signedBy(token, { subject }),
@@ -185,7 +195,9 @@ Deno.test("the key of an issuer can sign nothing but its own kind of certificate
     const context = await asWorker(pair);
     assertEquals(typeof await atScheduler(context), "string", name);
     // Deno's TLS already refuses a further CA, but OpenSSL does not.
-    const verdict = trust.admit(context.chain, { now: new Date(), purpose: "client" }, true);
+    const verdict = trust.admit(context.chain, { now: new Date(), purpose: "client" }, {
+      acceptsTokens: true,
+    });
     assertStringIncludes("kind" in verdict ? verdict.reason : "", "may not sign such a certificate", name);
   }
 });
@@ -198,7 +210,7 @@ Deno.test("a certificate from the worker issuer is never the scheduler, and has 
   const joined = await asWorker(await signedBy(pki.issuers.worker, names));
   const ordinary = await asWorker(await pki.authority.issue(names.subject, names));
   for (const security of [pki.security, RULED]) {
-    await using made = await link(await loadTlsContext(security, "client"), joined, { expect: "scheduler" });
+    await using made = await link(await informed(security, "client"), joined, { expect: "scheduler" });
     assertRefused(made.atDialler, "is a worker, and a scheduler was expected");
   }
   const [one, other] = [admitted(await atScheduler(joined)), admitted(await atScheduler(ordinary))];
@@ -255,11 +267,12 @@ Deno.test("TlsContext.receive closes connections, survives a reload, and replace
   const { id, security } = await pki.joined();
   const [joined, context] = [
     await loadTlsContext(security, "worker"),
-    await loadTlsContext(pki.security, "worker"),
+    await informed(pki.security, "worker"),
   ];
+  const roots = [pki.issuers.worker.cert];
   await using open = await link(joined, context);
   const read = open.accepted?.read() ?? Promise.resolve();
-  context.receive({ revoked: [id] });
+  context.receive({ revoked: [id], roots });
   await assertRejects(() => read, Error, `is revoked (${id})`);
 
   assertThrows(() => context.receive({ revoked: ["nonsense"] }), SecurityError, "nonsense");
@@ -267,7 +280,16 @@ Deno.test("TlsContext.receive closes connections, survives a reload, and replace
   await using refused = await link(joined, context);
   assertRefused(refused.atListener, "is revoked");
 
+  assertThrows(
+    () => context.receive({ revoked: [], roots: [pki.authority.cert] }),
+    SecurityError,
+    "not a worker issuer",
+  );
   context.receive({ revoked: [] });
+  await using unknown = await link(joined, context);
+  assertRefused(unknown.atListener, "whose issuer is not trusted here");
+
+  context.receive({ revoked: [], roots });
   await using again = await link(joined, context);
   admitted(again.atListener);
 });
@@ -280,9 +302,9 @@ Deno.test("TlsContext.sharedPolicy gives a joined worker the scheduler's CAs, ru
   const worker = await loadTlsContext((await pki.joined()).security, "worker");
   worker.receive(scheduler.sharedPolicy());
   await worker.reload();
-  await using client = await link(await loadTlsContext({ ...next.security, tlsCaFile }, "client"), worker);
+  await using client = await link(await informed({ ...next.security, tlsCaFile }, "client"), worker);
   assertEquals(admitted(client.atListener).grant, { role: "client", access: "administer" });
-  await using revoked = await link(await loadTlsContext(pki.security, "worker"), worker);
+  await using revoked = await link(await informed(pki.security, "worker"), worker);
   assertRefused(revoked.atListener, "is revoked");
 });
 

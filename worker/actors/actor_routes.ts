@@ -120,7 +120,7 @@ export class ActorRoutes {
   async #isDirect(worker: Address): Promise<boolean> {
     const { contact, commOptions, taskCredentials, blockedHandlers, platform } = this.#parts;
     if (worker !== contact || blockedHandlers.includes(EXECUTE.op)) return false;
-    const needsCertificate = contact.startsWith("tls://") || commOptions.context?.trust.rules !== undefined;
+    const needsCertificate = contact.startsWith("tls://") || commOptions.context?.trust.hasRules === true;
     if (this.#caller === undefined || !needsCertificate) return true;
     const { context } = await taskCredentials.options();
     const now = new Date(1000 * platform.clock.time());

@@ -4,6 +4,7 @@ import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { loadCommOptions, withConfigured } from "../../comm/core/options_from_config.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
+import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
 import { grantText } from "../../protocol/messages/types/access_grant.ts";
 import { Credentials, lastRead } from "../../security/live/credentials.ts";
 import { SecurityError } from "../../security/material/errors.ts";
@@ -21,8 +22,8 @@ export class TaskCredentials implements AsyncDisposable {
   /** The options in use; undefined until a task needs them. */
   #chosen: CommOptions | undefined;
   #credentials: Credentials | undefined;
-  /** The ids that the scheduler has revoked. */
-  #revoked: readonly string[] = [];
+  /** What the scheduler last said that it trusts. */
+  #trust: ClusterTrust | undefined;
   #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
@@ -43,8 +44,10 @@ export class TaskCredentials implements AsyncDisposable {
   async options(): Promise<CommOptions> {
     const commOptions = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
     const { trust, certificate } = commOptions.context ?? {};
-    const grant = certificate && trust?.rules?.grant(certificate);
-    if (certificate === undefined || grant === undefined || grant.role === "client") return commOptions;
+    const grant = certificate && trust?.rightsOf(certificate);
+    if (certificate === undefined || grant === undefined || "kind" in grant || grant.role === "client") {
+      return commOptions;
+    }
     throw new SecurityError(
       `According to the "authorization" rules, the certificate "${certificateName(certificate)}" is ${
         grantText(grant)
@@ -76,16 +79,16 @@ export class TaskCredentials implements AsyncDisposable {
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await loadCommOptions(this.#security, "client", this.#config);
-    own.context?.receive({ revoked: this.#revoked });
+    if (this.#trust !== undefined) own.context?.receive(this.#trust);
     const commOptions = this.#chosen = { ...own, schedulerSni, route };
     if (!this.#closed) this.#credentials = new Credentials(commOptions.context);
     return commOptions;
   }
 
-  /** Refuses the peers with these ids, which replace the earlier ones, and closes connections to them. */
-  revoke(revoked: readonly string[]): void {
-    this.#revoked = revoked;
-    if (this.#chosen !== this.#own) this.#chosen?.context?.receive({ revoked });
+  /** Applies what the scheduler trusts, and closes the connections that it forbids. */
+  receive(trust: ClusterTrust): void {
+    this.#trust = trust;
+    this.#chosen?.context?.receive(trust);
   }
 
   /** As {@linkcode Credentials.reload}. */

@@ -3,10 +3,16 @@
  * the worker reconnects.
  */
 
+import type { Comm } from "../../comm/core/comm.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
-import type { ClusterTrust } from "../../protocol/messages/requests/joining.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import { isOutage, RpcError } from "../../comm/rpc/errors.ts";
+import { call } from "../../comm/rpc/send_recv.ts";
+import { DistributedError } from "../../internal/errors.ts";
+import { type ClusterTrust, JOIN_OPERATIONS } from "../../protocol/messages/requests/joining.ts";
 import { configOf } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
@@ -36,7 +42,7 @@ export class WorkerCredentials implements AsyncDisposable {
   readonly #source: TaskCredentials | IssuedCredentials;
 
   private constructor(commOptions: CommOptions, source: TaskCredentials | IssuedCredentials) {
-    this.commOptions = commOptions;
+    this.commOptions = { ...commOptions, onReached: (comm, signal) => this.#fetchTrust(comm, signal) };
     this.own = new Credentials(commOptions.context);
     this.#source = source;
     this.ofTasks = source instanceof TaskCredentials
@@ -71,21 +77,30 @@ export class WorkerCredentials implements AsyncDisposable {
   }
 
   /**
-   * Applies what the scheduler trusts. A worker with certificate files keeps its own CAs and rules, and takes
-   * only the revoked ids.
+   * Applies what the scheduler trusts, also to the connections of tasks.
    *
    * @returns The error with which the worker must end, if it has joined by token and is now revoked.
    * @throws {SecurityError} If `trust` is invalid.
    */
   receive(trust: ClusterTrust): Error | undefined {
-    const source = this.#source;
-    if (source instanceof TaskCredentials) {
-      this.commOptions.context?.receive({ revoked: trust.revoked });
-      source.revoke(trust.revoked);
-      return undefined;
-    }
-    source.receive(trust);
-    return source.revocation;
+    this.commOptions.context?.receive(trust);
+    this.#source.receive(trust);
+    return this.#source instanceof TaskCredentials ? undefined : this.#source.revocation;
+  }
+
+  /**
+   * Asks the scheduler on `comm` whom it trusts, and applies that. This comes before a worker or nanny
+   * listens, so that it never serves by wider rules than the scheduler's.
+   */
+  async #fetchTrust(comm: Comm, signal: AbortSignal | undefined): Promise<void> {
+    if (comm.tls === undefined || isPython(comm.peerInfo)) return;
+    const trust = await call(comm, JOIN_OPERATIONS.get_trust, {}, signal).catch((cause) => {
+      if (!(cause instanceof RpcError)) throw cause;
+      if (isOutage(cause)) throw new CommClosed(comm.peerAddress, cause.message); // wait for its successor
+      const text = `Cannot register with "${comm.peerAddress}": ${cause.message}`;
+      throw new DistributedError("REGISTER", text, { cause });
+    });
+    this.receive(trust);
   }
 
   /** Stops watching the certificate files. */

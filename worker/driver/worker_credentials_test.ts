@@ -5,15 +5,22 @@ import { Config } from "../../runtime/config/config.ts";
 import { JoinPki } from "../../tests/support/pki/join_pki.ts";
 import { WorkerCredentials } from "./worker_credentials.ts";
 
-Deno.test("WorkerCredentials from files apply revoked ids, also for tasks, and keep their own CAs and rules", async () => {
+Deno.test("WorkerCredentials from files apply the scheduler's policy, also for tasks, and keep their own CAs", async () => {
   const [pki, other] = [await JoinPki.make(), await JoinPki.make()];
   await using credentials = await WorkerCredentials.load({ security: pki.security, config: new Config() });
   // The tasks' certificate is loaded between the first list and the second.
   for (const { id } of [await pki.joined(), await pki.joined()]) {
-    credentials.receive({ revoked: [id], ca: other.authority.cert, rules: other.rules.rules });
+    credentials.receive({
+      revoked: [id],
+      ca: other.authority.cert,
+      roots: [pki.issuers.worker.cert],
+      rules: pki.rules.rules,
+    });
     for (const { context } of [credentials.commOptions, await credentials.ofTasks.options()]) {
-      const { revoked, ca, rules } = context?.sharedPolicy() ?? {};
-      assertEquals([revoked, ca, rules], [[id], pki.authority.cert, undefined]);
+      const { revoked, ca, roots } = context?.sharedPolicy() ?? {};
+      assertEquals([revoked, ca, roots, context?.trust.hasRules], [[id], pki.authority.cert, [
+        pki.issuers.worker.cert,
+      ], true]);
     }
   }
 });

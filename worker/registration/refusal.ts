@@ -29,7 +29,7 @@ export function isRefusedByPeer(error: unknown): boolean {
 
 /** Judges the worker's certificate by its own settings, which usually equal the scheduler's. */
 function reasonOf({ chain, certificate, trust }: TlsContext): string {
-  const [fault] = ownFaults(chain, "worker", trust.cas, new Date());
+  const [fault] = ownFaults(chain, "worker", trust.anchors(), new Date());
   if (fault !== undefined) return `its ${fault}`;
   const verdict = trust.keep(chain);
   if ("kind" in verdict) return verdict.reason;

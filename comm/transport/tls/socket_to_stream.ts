@@ -18,7 +18,7 @@ import { certificatePem } from "../../../security/material/pem.ts";
 import { checkPeer } from "../../../security/handshake_policy.ts";
 import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
-import { unknownTokenFault } from "../../../security/join_ids.ts";
+import { unknownIssuerFault } from "../../../security/join_ids.ts";
 import { diagnose } from "../../../security/x509/explain_rejection.ts";
 import { peerChain, presentedBytes, type PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import type { ReceiveBuffer } from "./receive_buffer.ts";
@@ -38,9 +38,9 @@ export function tlsOptions(
   context: TlsContext,
   { acceptsTokens = false }: PeerTerms = {},
 ): ConnectionOptions & TlsOptions {
-  const { ca, cert, key, issuers } = TlsContext.material(context);
+  const { cert, key } = TlsContext.material(context);
   return {
-    ca: acceptsTokens && issuers !== undefined ? [...ca, certificatePem(issuers.token)] : [...ca],
+    ca: context.trust.anchors(acceptsTokens).map(certificatePem),
     cert,
     key,
     minVersion: `TLSv${context.minVersion}`,
@@ -101,6 +101,7 @@ export function authenticatedStream(
     peer,
     chain,
     grant: tls.peer.grant,
+    isScheduler: terms.expect === "scheduler",
     end: (reason) => stream.abort(reason),
   });
   socket.once("close", forget);
@@ -172,8 +173,8 @@ export function diagnosedRefusal(
     return undefined; // keep the TLS layer's original error
   }
   const [[leaf], anchors] = [chain, trust.anchors(acceptsTokens)];
-  const ofToken = leaf && unknownTokenFault(leaf, anchors);
-  if (ofToken !== undefined) return policyRefusal(peer, ofToken, { cause });
+  const ofIssuer = leaf && unknownIssuerFault(leaf, anchors);
+  if (ofIssuer !== undefined) return policyRefusal(peer, ofIssuer, { cause });
   const why = diagnose(chain, anchors, new Date(), peer.way === "dial" ? "server" : "client");
   if (why !== undefined) return policyRefusal(peer, `its ${why}`, { cause });
   return leaf === undefined

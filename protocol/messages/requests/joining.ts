@@ -1,6 +1,6 @@
 /**
- * Not in Dask: the messages with which a worker joins by token, renews its certificates and learns whom to
- * trust, and with which an administrator revokes it (`docs/wire.md`).
+ * Not in Dask: the messages with which a worker joins by token and renews its certificates, an administrator
+ * revokes it, and all roles learn whom to trust (`docs/wire.md`).
  */
 
 import {
@@ -18,10 +18,7 @@ import { ADMINISTER, expecting, named, THE_SCHEDULER, TOKENS, WORKERS } from "..
 /** Maximum bytes of a public key or a signature. Real ones have about a hundred. */
 const BYTES_MAX = 2048;
 
-/**
- * Whom the scheduler trusts: a `SharedPolicy` of `security/`, which validates the contents. A worker that has
- * certificate files of its own gets only the revoked ids.
- */
+/** Whom the scheduler trusts: a `SharedPolicy` of `security/`, which validates the contents. */
 export interface ClusterTrust {
   /** Entries of `tlsRevoked`, and the ids that `dask revoke` has added. */
   readonly revoked: readonly string[];
@@ -31,6 +28,8 @@ export interface ClusterTrust {
   readonly crls?: readonly Uint8Array[];
   /** The trusted CAs, PEM. */
   readonly ca?: string;
+  /** The roots that only TypeScript roles trust, PEM. */
+  readonly roots?: readonly string[];
 }
 
 /** The certificates of a joined worker. Both are for the key of its request. */
@@ -73,8 +72,6 @@ export interface Revoked {
   readonly id: string;
   /** Names of the registered workers that it has ended. */
   readonly workers: readonly string[];
-  /** Number of registered Python workers. They get no revocations, and so still accept the certificates. */
-  readonly python_workers: number;
   /** The journal or configuration file that has the revocation; null if none has. */
   readonly saved_in: string | null;
   /** Why the revocation would not survive a restart; null if it would. */
@@ -82,8 +79,8 @@ export interface Revoked {
 }
 
 /**
- * Scheduler → Deno worker: replaces the {@linkcode ClusterTrust} that the scheduler sent before. Sent at
- * registration, and after each change.
+ * Scheduler → TypeScript worker or client: replaces the {@linkcode ClusterTrust} that the scheduler sent
+ * before. Sent at registration, and after each change.
  */
 export interface TrustChanged {
   /** Operation name. */
@@ -97,8 +94,9 @@ const isByteArrays = listOf((value): value is Uint8Array => value instanceof Uin
 
 function isClusterTrust(value: unknown): value is ClusterTrust {
   if (!isRecord(value)) return false;
-  const { revoked, rules = [], crls = [], ca = "" } = value;
-  return isStrings(revoked) && listOf(isRecord)(rules) && isByteArrays(crls) && isString(ca);
+  const { revoked, rules = [], crls = [], ca = "", roots = [] } = value;
+  return isStrings(revoked) && listOf(isRecord)(rules) && isByteArrays(crls) && isString(ca) &&
+    isStrings(roots);
 }
 
 function isShortBytes(value: unknown): value is Uint8Array {
@@ -119,7 +117,7 @@ function isJoined(value: unknown): value is Joined {
 
 function isRevoked(value: unknown): value is Revoked {
   return isRecord(value) && isName(value["id"]) && isStrings(value["workers"]) &&
-    Number.isInteger(value["python_workers"]) && isStringOrNull(value["saved_in"]) &&
+    isStringOrNull(value["saved_in"]) &&
     isStringOrNull(value["unsaved"]);
 }
 
@@ -165,6 +163,12 @@ export const JOIN_OPERATIONS = named({
     reply: expecting("certificates, and whom to trust", isJoined),
     mayWait: true,
   },
+  "get_trust": {
+    access: WORKERS,
+    answer: "question",
+    request: () => ({ op: "get_trust" as const }),
+    reply: expecting("CAs, revocations and rules", isClusterTrust),
+  },
   "revoke": {
     access: ADMINISTER,
     answer: "small",
@@ -173,7 +177,7 @@ export const JOIN_OPERATIONS = named({
   },
 });
 
-/** The rows in the table of a worker's commands. */
+/** The rows in the tables of the streams to workers and clients. */
 export const TRUST_COMMANDS = {
   "trust-changed": {
     access: THE_SCHEDULER,

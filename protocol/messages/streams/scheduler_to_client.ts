@@ -20,6 +20,7 @@ import {
   refuse,
 } from "../types/field_validators.ts";
 import { parseTopicReport } from "../requests/coordination.ts";
+import { TRUST_COMMANDS } from "../requests/joining.ts";
 import {
   type MessageOf,
   named,
@@ -319,6 +320,7 @@ export const CLIENT_REPORTS = named({
   "resumed": { access: THE_SCHEDULER, parse: unchecked<Resumed> },
   "job-cancelled": { access: THE_SCHEDULER, parse: parseJobCancelled },
   "pending-work": { access: THE_SCHEDULER, parse: parsePendingWork },
+  ...TRUST_COMMANDS,
   ...unimplemented(["error"]),
 });
 

@@ -26,6 +26,11 @@ export interface JoinedPeer {
   readonly issuer: string;
   /** Whether the token lets tasks call actors and submit tasks. */
   readonly allowSubmit: boolean;
+  /**
+   * Until when the worker has a certificate below the cluster's CA, as 0.3 signed them: this one or an
+   * earlier one. Seconds since the epoch.
+   */
+  readonly belowCaUntil?: number;
 }
 
 /**
@@ -54,6 +59,12 @@ export function includes(has: ClientAccess, needs: ClientAccess): boolean {
 /** Whether `now` allows everything that `before` allowed. */
 export function covers(now: Grant, before: Grant): boolean {
   return now.role === before.role && (now.role !== "client" || includes(now.access, before.access));
+}
+
+/** Returns what both grants allow; undefined if they are for different roles. */
+export function narrower(one: Grant, other: Grant): Grant | undefined {
+  if (one.role !== other.role) return undefined;
+  return covers(one, other) ? other : one;
 }
 
 /** Describes a grant for messages, such as `a client that may observe`. */

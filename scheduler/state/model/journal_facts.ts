@@ -318,6 +318,11 @@ export interface FactKinds {
   ];
   /** The id of a joined worker or of a token that an administrator has revoked. */
   "revoked": [id: [id: string], value: Marker];
+  /**
+   * When the last certificate that 0.3 signed for a joined worker expires, in seconds since the epoch, by the
+   * fingerprint of the CA above it. A journal of 0.3 lacks this fact.
+   */
+  "below-ca": [id: [], value: { readonly until: Readonly<Record<string, number>> }];
 }
 
 /** The name of a kind of fact. */
@@ -354,6 +359,7 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "rate": true,
     "plugin": true,
     "revoked": true,
+    "below-ca": true,
   } satisfies Record<FactKind, true>,
 ));
 

@@ -371,12 +371,12 @@ export interface WaitForCommit {
   readonly ask: number;
 }
 
-/** The scheduler's I/O layer has changed a plugin or a revocation, which it keeps itself. */
+/** The scheduler's I/O layer has changed a fact that it keeps itself, such as a plugin. */
 export interface FactChanged {
   /** Operation name. */
   readonly op: "fact-changed";
   /** The change for the journal. */
-  readonly change: FactChange<"plugin" | "revoked">;
+  readonly change: FactChange<"plugin" | "revoked" | "below-ca">;
 }
 
 /** Asks for the changes of a last commit, even while one is in progress. Must be the last stimulus. */

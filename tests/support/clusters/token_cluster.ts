@@ -86,13 +86,19 @@ export class TokenCluster implements AsyncDisposable {
   }
 }
 
-/** Returns whether the worker or nanny at `address` accepts a connection with this certificate. */
+/**
+ * Returns whether the worker or nanny at `address` accepts a connection with this certificate.
+ *
+ * @param roots The worker issuer, without which the caller would refuse a joined worker.
+ */
 export async function accepts(
   address: Address,
   security: Security,
   role: "client" | "worker",
+  ...roots: string[]
 ): Promise<boolean> {
   const options = { ...await loadCommOptions(security, role, new Config()), tries: 1 };
+  options.context?.receive({ revoked: [], roots });
   const comm = await connect(address, options).catch(() => undefined);
   await comm?.close();
   return comm !== undefined;

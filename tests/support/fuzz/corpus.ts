@@ -425,6 +425,7 @@ function ownMessages(): unknown[] {
     [{ op: "job-programs", programs: [["0123abcd", null], ["4567abcd", 1]] }],
     [{ op: "end-job-program", job: "0123abcd" }],
     { op: "join_cluster", request: { publicKey: new Uint8Array(91), proof: new Uint8Array(64) } },
+    { op: "get_trust" },
     { op: "renew_certificate", request: { publicKey: new Uint8Array(91), proof: new Uint8Array(64) } },
     { op: "revoke", kind: "worker", name: "nobody" },
     [{ op: "trust-changed", trust: { revoked: [], crls: [] } }],

@@ -26,6 +26,8 @@ export interface FakeWorkerOptions {
   readonly contactAddress?: string;
   /** Fields of the registration that it adds or replaces. */
   readonly registration?: RawMessage;
+  /** Whether it registers as a worker of Python's Dask. Default: false. */
+  readonly isPython?: boolean;
   /** Answers to `get_data`. Default: none. */
   readonly onGetData?: Answerer;
 }
@@ -74,7 +76,10 @@ export class FakeWorker implements AsyncDisposable {
         if (self.worker !== undefined) void self.worker.#serve(comm);
       },
     });
-    const comm = await connect(address, commOptions);
+    const comm = await connect(address, {
+      ...commOptions,
+      ...options.isPython && { handshake: { python: [3, 12, 1], javascript: undefined } as never },
+    });
     const worker = self.worker = new FakeWorker(comm, listener, accepted, options);
     try {
       await worker.#register(options.registration);

@@ -47,7 +47,7 @@ export class JoinPki {
       [["O", "dask"], ["CN", `CA ${crypto.randomUUID()}`]],
       365,
     );
-    const issuers = await makeIssuers({ cert: authority.cert, key: await authority.key() });
+    const issuers = await makeIssuers(authority.cert);
     const pair = (role: string): Promise<Pair> =>
       authority.issue([["O", "dask"], ["OU", role], ["CN", role]]);
     const [scheduler, worker, client] = [await pair("scheduler"), await pair("worker"), await pair("client")];
