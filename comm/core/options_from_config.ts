@@ -86,7 +86,9 @@ export function withConfigured(security: Security | undefined, config: Config): 
   const checked = checkSecurity(security);
   const others: Record<string, unknown> = { ...configured };
   for (const { cert, key } of Object.values(ROLE_FIELDS)) if (checked[cert] !== undefined) delete others[key];
-  return checkSecurity({ ...others, ...checked });
+  const revoked = configured.tlsRevoked && checked.tlsRevoked &&
+    { tlsRevoked: [...new Set([...configured.tlsRevoked, ...checked.tlsRevoked])] };
+  return checkSecurity({ ...others, ...checked, ...revoked });
 }
 
 const REQUIRE_ENCRYPTION = "distributed.comm.require-encryption";

@@ -438,7 +438,7 @@ Deno.test("freshConfig adds new revocations to those of a file that is gone", ()
   Deno.removeSync(files.path("z.yaml"));
   Deno.writeTextFileSync(files.path("a.yaml"), revoking("0b"));
   for (const fresh of [freshConfig(config), freshConfig(freshConfig(config))]) {
-    assertEquals(fresh.get("distributed.comm.tls.revoked"), ["0a", "0b"]);
+    assertEquals(fresh.get("distributed.comm.tls.revoked"), ["0b", "0a"]);
   }
 });
 
@@ -521,20 +521,30 @@ Deno.test("loadConfig expands dotted keys, except in sections of names and in th
   assertEquals(loadConfig({ env: { DASK_DISTRIBUTED: "{'scheduler.allowed-failures': 8}" } }).get(KEY), 8);
 });
 
-Deno.test("loadConfig takes the last value of a repeated key, and warns once", () => {
-  using files = new Files({
-    "a.yaml":
-      "distributed:\n  scheduler:\n    allowed-failures: 1\n    allowed-failures: 2\n    validate: on\n",
-  });
-  const log = captureLog(() => {
-    const config = reloadConfig(loadConfig({ env: {}, path: files.root }));
-    assertEquals([config.get(KEY), config.get("distributed.scheduler.validate")], [2, true]);
-  });
-  assertEquals(log.length, 1);
-  assertMatch(
-    log[0] ?? "",
-    /WARNING - Configuration ".*a\.yaml" repeats a key at line 4: only its last value/,
-  );
+Deno.test("loadConfig refuses a repeated key, also in another spelling", () => {
+  const nested = "distributed:\n  scheduler:\n    allowed-failures: 1\n";
+  for (
+    const [name, text, why] of [
+      ["a.yaml", `${nested}    allowed-failures: 2\n`, "repeats a key at line 4"],
+      ["a.yaml", `${nested}distributed: {}\n`, "repeats a key at line 4"],
+      ["a.json", '{"distributed": {},\n"distributed": {}}', "repeats a key at line 2"],
+      ["a.yaml", `${nested}    allowed_failures: 2\n`, 'the key "distributed.scheduler.allowed_failures"'],
+      ["a.yaml", `${nested}${KEY}: 2\n`, `repeats the key "${KEY}"`],
+    ] as const
+  ) {
+    using files = new Files({ [name]: text });
+    assertThrows(() => loadConfig({ env: {}, path: files.root }), ConfigError, why);
+  }
+});
+
+Deno.test("loadConfig joins the revocations of all sources, and no source can clear them", () => {
+  const key = "distributed.comm.tls.revoked";
+  const lists = ["[aa, bb]", "[bb, cc]", "[]", "null"];
+  using files = new Files(Object.fromEntries(lists.map((list, at) => [`${at}.yaml`, `${key}: ${list}`])));
+  const env = { DASK_DISTRIBUTED__COMM__TLS__REVOKED: "['dd']" };
+  const config = loadConfig({ env, path: files.root, settings: { [key]: ["ee"] } });
+  assertEquals(config.get(key), ["aa", "bb", "cc", "dd", "ee"]);
+  assertEquals(new Config().with({ [key]: "aa" }).with({ [key]: ["bb"] }).get(key), "aa");
 });
 
 Deno.test("loadConfig reads UTF-16 with a BOM, and names garbled values and no-break spaces", () => {

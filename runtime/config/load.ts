@@ -114,7 +114,7 @@ export function freshConfig(config: Config): Config {
       if (gone.includes(layer.source)) layers.splice(at++, 0, layer);
       else at = Math.max(at, layers.findIndex(({ source }) => source === layer.source) + 1);
     }
-    const kept = withRevokedOf(fresh, new Config(layers, fresh.unread));
+    const kept = new Config(layers, fresh.unread);
     loadedWith.set(kept, loadedWith.get(fresh) as LoadOptions);
     return kept;
   } catch (error) {
@@ -123,19 +123,6 @@ export function freshConfig(config: Config): Config {
     logOnce(`Keeping the previous configuration: ${error.message}`, (line) => logger.warning(line));
     return config;
   }
-}
-
-const REVOKED = "distributed.comm.tls.revoked";
-
-/**
- * Returns `kept` with the revoked certificates of `fresh` added. `kept` includes the settings of deleted
- * files, whose revocation list could otherwise override a newer list.
- */
-function withRevokedOf(fresh: Config, kept: Config): Config {
-  const origin = fresh.origin(REVOKED);
-  if (origin === kept.origin(REVOKED)) return kept;
-  const revoked = new Set([kept, fresh].flatMap((config) => config.get(REVOKED) ?? []));
-  return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a deleted file`);
 }
 
 /** Plain data from which another process rebuilds the same configuration. It may contain private keys. */

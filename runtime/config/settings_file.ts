@@ -1,4 +1,4 @@
-/** Reads one YAML or JSON file of settings, with the same results as Dask's parser, PyYAML. */
+/** Reads one YAML or JSON file of settings, as Dask's parser PyYAML does, but refuses repeated keys. */
 
 import { parse as parseYaml } from "@std/yaml/parse";
 import { messageOf } from "../../internal/errors.ts";
@@ -7,10 +7,7 @@ import { type ConfigLayer, shown } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { withNestedKeys } from "./dotted_keys.ts";
 import { ConfigError } from "./errors.ts";
-import { getLogger, logOnce } from "./logging.ts";
 import { canonicalName, type ConfigSection, isSection, leaves } from "./settings_tree.ts";
-
-const logger = getLogger("distributed.config");
 
 /**
  * Returns the settings of a file as one layer, or no layer if the file is empty.
@@ -24,6 +21,7 @@ export function readSettingsFile(path: string): ConfigLayer[] {
   if (!isSection(value)) {
     throw malformed(path, `its top level must be sections such as "distributed:", not ${shown(value)}`);
   }
+  refuseRespelledKeys(path, value);
   const settings = withNestedKeys(value);
   // Bytes of another encoding do no harm in a comment, but would change a name or a path.
   const [garbled] = leaves(settings).find((leaf) => String(leaf).includes("\ufffd")) ?? [];
@@ -32,28 +30,30 @@ export function readSettingsFile(path: string): ConfigLayer[] {
   return [{ source: path, settings }];
 }
 
-/** Parses YAML, which includes JSON. A repeated key takes its last value, with a warning. */
+const MERGE_THEM = "merge the two, because one would replace the other";
+
+/** Parses YAML, which includes JSON. */
 function parse(path: string, text: string): unknown {
-  let repetition: unknown;
   try {
     return parseYaml(text);
   } catch (error) {
-    repetition = error; // unless the second attempt fails too
-  }
-  try {
-    const value = parseYaml(text, { allowDuplicateKeys: true });
-    const place = /at line \d+/.exec(messageOf(repetition))?.[0] ?? "in one section";
-    logOnce(
-      `Configuration "${path}" repeats a key ${place}: only its last value is used, even if it is a section`,
-      (line) => logger.warning(line),
-    );
-    return value;
-  } catch (error) {
     // Keep only the first line, and no cause: the parser quotes the file, which may contain a private key.
     const [why = ""] = messageOf(error).split("\n", 1);
+    const repeated = /^(?=.*duplicated).*(at line \d+)/i.exec(why)?.[1];
+    if (repeated !== undefined) throw malformed(path, `it repeats a key ${repeated}: ${MERGE_THEM}`);
     const at = text.split("\n").findIndex((line) => line.includes("\u00a0"));
     const hint = at < 0 ? "" : `. Line ${at + 1} has a no-break space, which YAML does not treat as a space`;
     throw malformed(path, `${why}${hint}`);
+  }
+}
+
+/** Refuses a setting that is given in two spellings: with dots and nested, or with `-` and `_`. */
+function refuseRespelledKeys(path: string, section: ConfigSection): void {
+  const seen = new Set<string>();
+  for (const [key] of leaves(section)) {
+    const name = key.replaceAll("_", "-");
+    if (seen.has(name)) throw malformed(path, `it repeats the key "${key}": ${MERGE_THEM}`);
+    seen.add(name);
   }
 }
 
@@ -90,7 +90,7 @@ function readBoolean(settings: ConfigSection, path: readonly string[], text: str
   // The parser does not report whether a string was quoted. So replace each word by a number and parse again:
   // the result is a number only if it was unquoted. The numbers differ, because keys must be unique.
   const numbered = text.replace(WORDS, (_, offset: number) => `${offset}.5`);
-  const probe = withNestedKeys(parseYaml(numbered, { allowDuplicateKeys: true }) as ConfigSection);
+  const probe = withNestedKeys(parseYaml(numbered) as ConfigSection);
   if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
 }
 

@@ -31,6 +31,9 @@ export function canonicalName(key: string, section: ConfigSection): string {
   return Object.hasOwn(section, other) ? other : key;
 }
 
+/** The one list that a later source adds to. Replacing it would admit a revoked peer again. */
+const REVOKED = "distributed.comm.tls.revoked";
+
 /** Merged settings, and the source of each by dotted path. */
 export class SettingsTree {
   /** The topmost section. */
@@ -92,7 +95,10 @@ export class SettingsTree {
       }
       // keep the old section: YAML reads an empty section as null
       if (value === null && isSection(old)) continue;
-      into[name] = value;
+      if (path === REVOKED && old !== undefined && old !== null) {
+        if (value === null || !Array.isArray(old)) continue; // an invalid value stays, to be reported
+        into[name] = Array.isArray(value) ? [...new Set([...old, ...value])] : value;
+      } else into[name] = value;
       this.#origins.delete(plainPath(path)); // re-insert, so that the latest comes last
       this.#origins.set(plainPath(path), source);
     }
