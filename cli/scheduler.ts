@@ -33,7 +33,11 @@ export const SCHEDULER_FLAGS: Flags = {
     mayBeEmpty: true,
   },
   ...INTERFACE_FLAG,
-  port: { type: "string", value: "PORT", help: "Port to listen on, 0 for any [8786]" },
+  port: {
+    type: "string",
+    value: "PORT",
+    help: "Port to listen on, 0 for any [as in the file of --config, else 8786]",
+  },
   "contact-address": {
     type: "string",
     value: "ADDRESS",

@@ -1,5 +1,6 @@
 /** Options of a scheduler, and their defaults from the configuration. */
 
+import { parseAddress } from "../../comm/core/address.ts";
 import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
 import { withConfigured } from "../../comm/core/options_from_config.ts";
@@ -10,6 +11,7 @@ import {
   type FullConnectionLimits,
   settingOf,
 } from "../../comm/core/limits/limits.ts";
+import { filesOf } from "../../runtime/config/load.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { checkHttpOptions, HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
 import {
@@ -73,7 +75,7 @@ export interface SchedulerOptions extends HttpOptions {
    * `distributed.comm.default-scheme` explicitly asks for plain text.
    */
   host?: string;
-  /** Port to listen on, 0 for any. Default: 8786. */
+  /** Port to listen on, 0 for any. Default: that of `scheduler-address` in a configuration file, else 8786. */
   port?: number;
   /**
    * Scheme of the address. Default: `"tls"` if there are certificates, else
@@ -194,8 +196,9 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
   const hasTls = asksForTls(withConfigured(options.security, config));
   const limits = schedulerLimits(config, options.limits);
   const clientTtl = config.seconds(CLIENT_TTL) ?? 0;
+  const defaultPort = options.port ?? configuredPort(config) ?? DEFAULT_PORT;
   return {
-    place: listenEndpoint({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
+    place: listenEndpoint({ ...options, defaultPort }, defaultScheme(hasTls, config), config),
     limits,
     clientTtl,
     journaledClientTtl: config.isGiven(CLIENT_TTL) ? clientTtl : Infinity,
@@ -256,6 +259,16 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
         Infinity,
     },
   };
+}
+
+/**
+ * Returns the port of `scheduler-address`, if a file sets that. The variable `DASK_SCHEDULER_ADDRESS` does
+ * not count: platforms set it to the address of a proxy, or of another cluster.
+ */
+function configuredPort(config: Config): number | undefined {
+  const key = "scheduler-address";
+  const address = filesOf(config).includes(config.origin(key)) ? config.text(key) : undefined;
+  return address === undefined ? undefined : parseAddress(address).port;
 }
 
 /** Returns the limits on peers. Unless it is given, the limit on a message's values suits the heap. */
