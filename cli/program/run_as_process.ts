@@ -4,7 +4,7 @@ import process from "node:process";
 import { isatty } from "node:tty";
 import { getLogger, logsJson, setLogRewriter } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import { DistributedError } from "../../internal/errors.ts";
+import { codeOf, DistributedError } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
 import { needsDeno, refuseOldRuntime, runtime } from "../../internal/js_runtime_compat.ts";
 import { ContradictionError } from "../../security/material/errors.ts";
@@ -74,16 +74,18 @@ export async function runProgram(
   removeListeners: (() => void)[] = [],
 ): Promise<never> {
   let code = 0;
+  let role: RunningRole | undefined;
   setLogRewriter((text) => withFlagNames(text, runtime.args));
   try {
     refuseOldRuntime();
-    const role = await start(runtime.args);
+    role = await start(runtime.args);
     if (role !== undefined) await untilEnd(role, removeListeners);
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
     code = exitCodeOf(name, error);
-    // Do not print `SCHEDULER_LOST`, because the worker has already logged that error.
-    if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error);
+    // A worker has already logged that it lost its scheduler, and why it ends with code 3 once it runs.
+    const isLogged = codeOf(error) === "SCHEDULER_LOST" || (code === 3 && role !== undefined);
+    if (!isLogged) printError(name, error);
   }
   // Exit explicitly: a thread stuck in a task's endless loop would keep the process alive.
   runtime.exit(code);

@@ -15,7 +15,7 @@ import { CLOCK_SKEW_MS, loadSigner, type Pair } from "../material/certificate_au
 import { SecurityError } from "../material/errors.ts";
 import { hidden } from "../material/redaction.ts";
 import type { Security } from "../security.ts";
-import { type Certificate, parseCertificate } from "../x509/certificate.ts";
+import { type Certificate, nameText, parseCertificate } from "../x509/certificate.ts";
 import { der, DerReader, Tag } from "../x509/der.ts";
 import { identityOf } from "../x509/identity.ts";
 import { keyPem, makeCertificate, makeKeys } from "../x509/issue_certificate.ts";
@@ -27,6 +27,8 @@ export { looksLikeToken } from "../material/token_text.ts";
 export interface JoinToken {
   /** The token's id, `token-T`, which is not secret. */
   readonly id: string;
+  /** The id of its issuer, `issuer-I`, which tells clusters apart. */
+  readonly issuer: string;
   /** The scheduler's address. */
   readonly address: string;
   /** The `identity` of the scheduler's certificate. */
@@ -86,17 +88,18 @@ export async function makeToken(options: TokenOptions): Promise<JoinToken> {
   return tokenOf({ address, schedulerIdentity: identityOf(scheduler), ca, cert, key: await keyPem(keys) });
 }
 
-function tokenOf(parts: Omit<JoinToken, "id" | "expires" | "allowSubmit">): JoinToken {
+function tokenOf(parts: Omit<JoinToken, "id" | "issuer" | "expires" | "allowSubmit">): JoinToken {
   const certificate = parseCertificate(parts.cert);
   const id = idIn(certificate, "token");
   if (id === undefined) throw new SyntaxError("its certificate has no id");
+  const issuer = /issuer-[0-9a-f]{12}/.exec(nameText(certificate.issuer))?.[0] ?? "";
   const shown = {
     id,
     address: parts.address,
     expires: certificate.validTo,
     allowSubmit: allowsSubmit(certificate),
   };
-  return hidden({ ...parts, ...shown }, "JoinToken", () => shown);
+  return hidden({ ...parts, ...shown, issuer }, "JoinToken", () => shown);
 }
 
 /** Returns the text of a token, without a line break. */
@@ -179,20 +182,27 @@ function textFault(text: string, given: string): string | undefined {
 }
 
 /**
+ * Returns why the certificate `pem` is not valid by this machine's clock, as a predicate; undefined if it is.
+ *
+ * @param remedy What to do if it has really expired.
+ */
+export function periodFault(pem: string, remedy: string): string | undefined {
+  const [{ validFrom, validTo }, now] = [parseCertificate(pem), new Date()];
+  const clock = `and now is ${now.toISOString()} by this machine's clock`;
+  if (validFrom > now) return `is not valid before ${validFrom.toISOString()}, ${clock}: compare the clocks`;
+  if (validTo >= now) return undefined;
+  return `has expired on ${validTo.toISOString()}, ${clock}: if that is wrong, set the clock, and otherwise ${remedy}`;
+}
+
+/**
  * Returns the context with which a worker dials the scheduler to request its certificate.
  *
  * @param base Gives the TLS versions, cipher suites and socket options; its other fields are ignored.
  * @throws {SecurityError} If the token is not valid now.
  */
 export async function tokenContext(token: JoinToken, base: Security = {}): Promise<TlsContext> {
-  const { validFrom, validTo } = parseCertificate(token.cert);
-  const now = new Date();
-  if (validTo < now || validFrom > now) {
-    const why = validTo < now
-      ? `has expired on ${validTo.toISOString()}, and now is ${now.toISOString()}: make a new one with "dask token"`
-      : `is not valid before ${validFrom.toISOString()}, and now is ${now.toISOString()}: compare the clocks`;
-    throw new SecurityError(`The token ${token.id} ${why}`);
-  }
+  const fault = periodFault(token.cert, 'make a new one with "dask token"');
+  if (fault !== undefined) throw new SecurityError(`The token ${token.id} ${fault}`);
   const { tlsMinVersion, tlsMaxVersion, tlsCiphers, extraConnArgs } = base;
   return await loadTlsContext({
     ...tlsMinVersion && { tlsMinVersion },

@@ -72,6 +72,28 @@ Deno.test("worker --identity-directory keeps its id after a kill, and exits with
   assertEquals((await second.ended).code, 3, second.stderr);
   assertStringIncludes(second.stderr, "The scheduler has revoked this worker");
   assert(!second.stderr.includes("Restarting worker"), second.stderr);
+
+  await using third = start();
+  assertEquals((await third.ended).code, 3, third.stderr);
+  assertStringIncludes(third.stderr, `refuses ${workerIdIn(first.stderr)}, which is most likely revoked`);
+});
+
+Deno.test("worker --join says so if the clock of its machine is wrong", async () => {
+  await using cluster = await TokenCluster.start();
+  const DAY_MS = 86_400_000;
+  const ahead = `const Real = Date;
+    globalThis.Date = class extends Real {
+      static now() { return Real.now() + ${8 * DAY_MS}; }
+      constructor(...args) { super(...args.length === 0 ? [Date.now()] : args); }
+    };`;
+  const preload = `--preload=${cluster.folder.file("clock.js", ahead)}`;
+  const failure = async (ttlMs: number) => {
+    const token = cluster.folder.file(`token-${ttlMs}`, await cluster.token({ ttlMs }));
+    return (await runToEnd({ command: roleCommand("worker.ts", ["--join", token], [preload]) })).stderr;
+  };
+  const [short, long] = await Promise.all([failure(DAY_MS), failure(30 * DAY_MS)]);
+  assertMatch(short, /has expired on .* by this machine's clock: if that is wrong, set the clock/);
+  assertMatch(long, /This machine's clock says .*, but the scheduler's says .*: set the clock/);
 });
 
 Deno.test("worker --identity-directory starts the workers that are not revoked", async () => {

@@ -17,11 +17,13 @@ import type { Operation } from "../../protocol/messages/types/operation_table.ts
 import { DistributedError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { makeRequest } from "../../security/join/certificate_request.ts";
-import { type JoinToken, tokenContext } from "../../security/join/token.ts";
+import { type JoinToken, periodFault, tokenContext } from "../../security/join/token.ts";
+import { CLOCK_SKEW_MS } from "../../security/material/certificate_authority.ts";
 import { ContradictionError, SecurityError } from "../../security/material/errors.ts";
+import { parseCertificate } from "../../security/x509/certificate.ts";
 import type { WorkerOptions } from "../driver/options.ts";
 import { isRefusedByPeer } from "../registration/refusal.ts";
-import { type ClusterContact, identityFrom, type WorkerIdentity } from "./identity.ts";
+import { type ClusterContact, identityFrom, issuerOf, type WorkerIdentity } from "./identity.ts";
 import type { IdentityFile } from "./identity_file.ts";
 import {
   commOptionsWith,
@@ -99,9 +101,12 @@ export class Enrolment {
 
   /** Renews the stored identity; undefined if there is none. A token has the scheduler's latest address. */
   async #resume(file: IdentityFile, token: JoinToken | undefined): Promise<Enrolled | undefined> {
-    const stored = await file.read();
+    const stored = await file.read(token?.issuer);
     if (stored === undefined) return undefined;
     const isValid = token !== undefined && !this.#hasExpired(token);
+    if (isValid && token.issuer !== issuerOf(stored)) return undefined;
+    const fault = periodFault(stored.workerCert, "join again");
+    if (fault !== undefined) throw new SecurityError(`its certificate ${fault}`);
     if (isValid && token.allowSubmit !== (stored.clientCert !== null)) {
       throw new SecurityError("it differs from the token in whether tasks may submit (--allow-submit)");
     }
@@ -122,8 +127,8 @@ export class Enrolment {
     } catch (error) {
       const why = this.#hasExpired(token)
         ? `it expired at ${token.expires.toISOString()}`
-        : "it was withdrawn, one of its workers was revoked, or the scheduler's configuration lacks its " +
-          "issuer; the scheduler's log says which";
+        : "it was withdrawn, one of its workers was revoked, the scheduler's configuration lacks its issuer, " +
+          "or the scheduler's clock differs from this machine's; the scheduler's log says which";
       throw explained(error, `The scheduler refuses the token ${token.id}: ${why}. ${NEW_TOKEN}`, "token");
     }
   }
@@ -152,6 +157,7 @@ export class Enrolment {
           : error;
       });
     }, { clock: platform.clock, logger, signal, timeout: deathTimeout });
+    checkClock(reply.certificates.worker);
     return { identity: identityFrom(contact, key, reply), trust: reply.trust };
   }
 
@@ -164,6 +170,17 @@ export class Enrolment {
         'make a token with "dask token --address"',
     );
   }
+}
+
+/** Throws if a certificate that the scheduler has just signed is not valid here. */
+function checkClock(pem: string): void {
+  const [{ validFrom, validTo }, now] = [parseCertificate(pem), new Date()];
+  if (validFrom <= now && now <= validTo) return;
+  throw new SecurityError(
+    `This machine's clock says ${now.toISOString()}, but the scheduler's says ${
+      new Date(validFrom.getTime() + CLOCK_SKEW_MS).toISOString()
+    }, so the worker's new certificate is not valid here: set the clock that is wrong`,
+  );
 }
 
 /** Returns an error which means that a credential is unusable, and throws any other, such as a timeout. */

@@ -2,6 +2,8 @@
 
 import type { Joined } from "../../protocol/messages/requests/joining.ts";
 import { isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
+import { idIn } from "../../security/join_ids.ts";
+import { certificatesOf, sourceOf } from "../../security/material/pem.ts";
 
 /** Where a cluster's scheduler is, and how it is recognized. */
 export interface ClusterContact {
@@ -33,6 +35,16 @@ export function identityFrom(contact: ClusterContact, key: string, reply: Joined
     workerCert: reply.certificates.worker,
     clientCert: reply.certificates.client,
   };
+}
+
+/**
+ * Returns the id of the issuer that signed `identity`, which tells clusters apart.
+ *
+ * @throws {SecurityError} If its certificates are damaged.
+ */
+export function issuerOf({ workerCert }: WorkerIdentity): string | undefined {
+  const [, issuer] = certificatesOf(sourceOf("its certificate", workerCert));
+  return issuer && idIn(issuer, "worker-issuer");
 }
 
 /** Whether `value` has the fields of an identity. PEM text has line breaks, so none of them is a path. */
