@@ -1,7 +1,6 @@
 import { assertEquals, assertMatch, assertNotMatch, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { files as fileSystem } from "../../internal/files.ts";
-import { captureLog } from "../../tests/support/logs.ts";
 import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
