@@ -6,7 +6,6 @@ import { failure, Harness, success, waitForFile } from "../../../tests/support/w
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
 import { SLOTS } from "../channel/slots.ts";
-import { ThreadEndedError } from "./executor_thread.ts";
 import { ThreadExecutor } from "./thread_executor.ts";
 
 Deno.test("ThreadExecutor runs functions on values of every family", async () => {
@@ -312,12 +311,13 @@ Deno.test("ThreadExecutor counts a thread that a synchronous call keeps from end
 });
 
 Deno.test("ThreadExecutor.start fails if its entry can't be loaded", async () => {
-  const error = await assertRejects(
-    () =>
-      ThreadExecutor.start({ nthreads: 1, onOutcomes: () => {}, entry: import.meta.resolve("./missing.ts") }),
-    ThreadEndedError,
-  );
-  assert(error.message.startsWith("Cannot start an executor thread: "), error.message);
+  // In a process of its own, because Deno also prints the thread's error as uncaught.
+  const program = `
+    import { ThreadExecutor } from "${import.meta.resolve("./thread_executor.ts")}";
+    const entry = "${import.meta.resolve("./missing.ts")}";
+    await ThreadExecutor.start({ nthreads: 1, onOutcomes: () => {}, entry }).catch((e) => console.log(String(e)));`;
+  const { stdout, stderr } = await runToEnd({ command: programCommand(program, "-A") });
+  assert(stdout.startsWith("ThreadEndedError: Cannot start an executor thread: "), stdout + stderr);
 });
 
 Deno.test({
