@@ -12,8 +12,8 @@ import { taskFunction } from "./task_functions.ts";
 export function writerOf(job: Job, stage: Stage): PartWriter {
   return {
     parts: (destination) => writeTasks(job, stage, destination),
-    merge: (shared, paths) =>
-      taskFunction("mergeOutput", { name: "writeFile", shared, options: IMPURE })(paths),
+    merge: (shared, files) =>
+      taskFunction("mergeOutput", { name: "writeFile", shared, options: IMPURE })(files),
   };
 }
 

@@ -7,7 +7,7 @@ import type { Delayed } from "../client/graph/delayed.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { displayUrl, joinUrl } from "../storage/storage.ts";
-import type { Destination, Part, PartFile, Sink } from "../formats/common/format.ts";
+import type { Destination, Part, PartFile, Sink, StagedFile } from "../formats/common/format.ts";
 import { commonColumns, isSameSchema } from "../formats/common/parquet_parts.ts";
 import { quoted } from "../formats/common/reader.ts";
 import { commonFolderTypes } from "../formats/manifest.ts";
@@ -32,8 +32,8 @@ export const IMPURE = { pure: false } as const;
 export interface PartWriter {
   /** Returns a task for each part. */
   parts(destination: Destination): Delayed<Output<Part>>[];
-  /** For `singleFile`: returns the task that makes one file of the staged files at `paths`. */
-  merge(destination: Destination, paths: readonly string[]): Delayed<Part>;
+  /** For `singleFile`: returns the task that makes one file of `files`. */
+  merge(destination: Destination, files: readonly StagedFile[]): Delayed<Part>;
 }
 
 /** Writes the rows of a collection. */
@@ -49,9 +49,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     let parts = (await job.run(writer.parts(destination))).map((output) => job.valueOf(output));
     await job.checkRows();
     if (sink.options.singleFile) {
-      parts = await job.run([
-        writer.merge(destination, parts.flatMap(({ files }) => files.map(({ path }) => path))),
-      ]);
+      parts = await job.run([writer.merge(destination, parts.flatMap(({ files }) => files.map(stagedOf)))]);
     }
     if (job.failedRows.ids.size > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
     checkNames(sink, parts);
@@ -60,7 +58,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     await job.storage.finish();
     await job.runToEnd(
       commonTask("commitOutput", { name: "replaceOutput", ...group })({
-        parts: files.map(({ path }) => path),
+        files: files.map(stagedOf),
         escaped: files.filter(({ escaped }) => escaped > 0).map(({ path }) => path),
         folderTypes: commonFolderTypes(parts.flatMap(({ folderTypes }) => folderTypes)),
         needsManifest: files.some(({ needsManifest }) => needsManifest),
@@ -76,6 +74,11 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     await job.explainFailure().finally(() => job.cleanUp(discard(undefined)));
     throw error;
   }
+}
+
+/** Leaves out the columns, which tasks don't need. */
+function stagedOf({ path, run }: PartFile): StagedFile {
+  return { path, run };
 }
 
 function filesOf({ isAdding }: Destination, parts: readonly Part[]): PartFile[] {
@@ -112,7 +115,7 @@ async function unifyTypes(job: Job, destination: Destination, parts: readonly Pa
   if (others.length === 0) return;
   const shared = { destination, columns: common };
   const retype = commonTask("retypeOutput", { name: "unifyTypes", shared, options: IMPURE });
-  await job.run(others.map(({ path }) => retype(path)));
+  await job.run(others.map((file) => retype(stagedOf(file))));
 }
 
 function reportEscapes({ path, options }: Sink, count: number): void {

@@ -8,7 +8,7 @@
 
 import { joinUrl, schemeOf, Storage } from "../storage/storage.ts";
 import { mapConcurrently } from "./common/concurrency.ts";
-import type { Destination, Sink } from "./common/format.ts";
+import type { Destination, Sink, StagedFile } from "./common/format.ts";
 import {
   findEarlierOutput,
   manifestUrl,
@@ -23,7 +23,8 @@ import { lostPart, stagedUrl } from "./write.ts";
 const NOT_OWNER = "another job has begun to write there, or the workers don't share it";
 
 /** The output of a job, as its manifest will describe it. */
-export interface Outcome extends Pick<Manifest, "parts" | "escaped" | "folderTypes"> {
+export interface Outcome extends Pick<Manifest, "escaped" | "folderTypes"> {
+  readonly files: readonly StagedFile[];
   /** Whether a single file needs a manifest to be read back. Default: false. */
   readonly needsManifest?: boolean;
 }
@@ -58,9 +59,10 @@ export async function checkOwner(destination: Destination): Promise<void> {
  */
 export async function commitOutput(
   destination: Destination,
-  { needsManifest, ...outcome }: Outcome,
+  { files, needsManifest, ...outcome }: Outcome,
 ): Promise<void> {
   const { sink, job } = destination;
+  const written = files.map(({ path }) => path);
   const storage = new Storage(sink.options);
   const staging = new Staging(storage, destination);
   let earlier = await findEarlierOutput(storage, sink);
@@ -72,17 +74,17 @@ export async function commitOutput(
   const rivals = hasBegun ? [] : await staging.beginCommit();
   if (rivals === undefined) throw refusal(sink, NOT_OWNER);
 
-  const staged = await mapConcurrently(outcome.parts, async (path) => {
-    if (await storage.stat(stagedUrl(destination, path)) !== undefined) return [path];
+  const staged = await mapConcurrently(files, async (file) => {
+    if (await storage.stat(stagedUrl(destination, file)) !== undefined) return [file];
     if (hasBegun) return [];
-    throw lostPart(stagedUrl(destination, path));
+    throw lostPart(stagedUrl(destination, file));
   });
   if (rivals.length > 0) {
-    planReplacement(sink, earlier, outcome.parts); // a job that is refused must stop no other
+    planReplacement(sink, earlier, written); // a job that is refused must stop no other
     await mapConcurrently(rivals, (rival) => staging.remove(rival));
   }
   earlier = await findEarlierOutput(storage, sink); // no other job changes it any more
-  const { replaced, kept } = planReplacement(sink, earlier, outcome.parts);
+  const { replaced, kept } = planReplacement(sink, earlier, written);
   const rest = restOf(earlier.manifest, kept);
   await checkNotStopped();
 
@@ -90,22 +92,22 @@ export async function commitOutput(
   // One file is replaced atomically, so it needs no manifest for that.
   const isListed = !sink.options.singleFile || needsManifest === true;
   if (!hasBegun && (isListed || earlier.manifest !== undefined)) {
-    const parts = [...new Set([...kept, ...replaced, ...outcome.parts])];
-    const like = outcome.parts[0] === undefined ? url : joinUrl(folder, outcome.parts[0]);
+    const parts = [...new Set([...kept, ...replaced, ...written])];
+    const like = written[0] === undefined ? url : joinUrl(folder, written[0]);
     await writeManifest(storage, url, { job, isComplete: false, parts, kept, ...rest }, like);
   }
   await mapConcurrently(
     staged.flat(),
-    (path) => storage.move(stagedUrl(destination, path), joinUrl(folder, path)),
+    (file) => storage.move(stagedUrl(destination, file), joinUrl(folder, file.path)),
   ).finally(checkNotStopped);
-  const current = new Set(outcome.parts);
+  const current = new Set(written);
   await removeFiles(storage, folder, replaced.filter((path) => !current.has(path)));
   await checkNotStopped();
   if (isListed) {
     await writeManifest(storage, url, {
       job,
       isComplete: true,
-      parts: [...kept, ...outcome.parts],
+      parts: [...kept, ...written],
       escaped: [...rest.escaped, ...outcome.escaped],
       folderTypes: commonFolderTypes(
         [rest, outcome].flatMap(({ folderTypes = {} }) => Object.entries(folderTypes)),

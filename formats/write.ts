@@ -4,9 +4,18 @@
  */
 
 import { wrongArgument } from "../internal/errors.ts";
+import type { Chunks, WriteOptions } from "../storage/backend.ts";
 import { displayUrl, joinUrl, Storage } from "../storage/storage.ts";
 import { compress } from "./common/compression.ts";
-import type { Columns, ColumnValues, Destination, Part, PartFile, Sink } from "./common/format.ts";
+import type {
+  Columns,
+  ColumnValues,
+  Destination,
+  Part,
+  PartFile,
+  Sink,
+  StagedFile,
+} from "./common/format.ts";
 import { folderOf } from "./hive.ts";
 import { declaredFields } from "./common/parquet_columns.ts";
 import type { InferredColumns } from "./common/parquet_parts.ts";
@@ -28,8 +37,20 @@ const HELD_BYTES = 64 * 1024 * 1024;
 type Rows = AsyncIterable<readonly unknown[]> | Iterable<readonly unknown[]>;
 
 /** Returns where a file of the output is until the job's end. Staged names match nobody's globs. */
-export function stagedUrl({ staging }: Destination, path: string): string {
-  return joinUrl(staging, `${path}.staged`);
+export function stagedUrl({ staging }: Destination, { path, run }: StagedFile): string {
+  return joinUrl(staging, `${path}.${run}.staged`);
+}
+
+/** Stages the file for `path`, and describes it as one without escapes or inferred columns. */
+export async function stageFile(
+  destination: Destination,
+  path: string,
+  chunks: Chunks,
+  options: WriteOptions,
+): Promise<PartFile> {
+  const file = { path, run: crypto.randomUUID().slice(0, 8) };
+  await new Storage(destination.sink.options).write(stagedUrl(destination, file), chunks, options);
+  return { ...file, escaped: 0, needsManifest: false, columns: undefined };
 }
 
 /**
@@ -85,15 +106,15 @@ export function writeSingleFile(destination: Destination, name: string, batches:
 /** Writes a Parquet file again, with the columns of all parts. */
 export async function retypeFile(
   destination: Destination,
-  path: string,
+  part: StagedFile,
   columns: InferredColumns,
 ): Promise<void> {
   const { withColumns } = await import("./parquet/parquet_rewrite.ts");
-  const [storage, url] = [new Storage(destination.sink.options), stagedUrl(destination, path)];
+  const [storage, url] = [new Storage(destination.sink.options), stagedUrl(destination, part)];
   const file = await storage.stat(url);
   if (file === undefined) throw lostPart(url);
   await storage.write(url, withColumns(storage, file, columns)).catch(
-    explained(joinUrl(destination.sink.path, path)),
+    explained(joinUrl(destination.sink.path, part.path)),
   );
 }
 
@@ -167,13 +188,8 @@ async function writeFile(
     columns: undefined,
   };
   const bytes = (await ENCODERS[format]())(rows, encoding);
-  await new Storage(options).write(
-    stagedUrl(destination, path),
-    compression ? compress(bytes, compression) : bytes,
-    { like },
-  );
   return {
-    path,
+    ...await stageFile(destination, path, compression ? compress(bytes, compression) : bytes, { like }),
     escaped: encoding.escaped,
     needsManifest: encoding.needsManifest,
     columns: encoding.columns,

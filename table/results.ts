@@ -39,8 +39,8 @@ export function writerOf(stages: Stages, given: Stage): PartWriter {
     parts(destination) {
       return stages.passes(stage, "write", { kind: "write", destination }, IMPURE);
     },
-    merge(destination, paths) {
-      const staged = stages.reading("write", { kind: "staged", destination }, [paths], 0);
+    merge(destination, files) {
+      const staged = stages.reading("write", { kind: "staged", destination }, [files], 0);
       return stages.passes(staged, "file", { kind: "merge", destination }, IMPURE)[0] as Delayed<Part>;
     },
   };

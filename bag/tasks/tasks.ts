@@ -5,7 +5,7 @@
  */
 
 import { checked } from "../../collection/tasks/checks.ts";
-import type { Destination, Part } from "../../formats/common/format.ts";
+import type { Destination, Part, StagedFile } from "../../formats/common/format.ts";
 import { mergeAggregates } from "./aggregates.ts";
 import { endRows } from "./ends.ts";
 import type { Aggregate, Pass, PassInput, PassSettings } from "./pass.ts";
@@ -37,6 +37,6 @@ export function merge(end: Aggregate, outputs: readonly BagOutput[]): BagOutput 
 }
 
 /** Writes the staged rows of all partitions as one file. */
-export async function mergeOutput(destination: Destination, paths: readonly string[]): Promise<Part> {
-  return await (await import("./single_file.ts")).mergeRows(destination, paths);
+export async function mergeOutput(destination: Destination, files: readonly StagedFile[]): Promise<Part> {
+  return await (await import("./single_file.ts")).mergeRows(destination, files);
 }

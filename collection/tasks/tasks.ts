@@ -5,7 +5,14 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Destination, Sink, SkippedRow, Source, Split } from "../../formats/common/format.ts";
+import type {
+  Destination,
+  Sink,
+  SkippedRow,
+  Source,
+  Split,
+  StagedFile,
+} from "../../formats/common/format.ts";
 import type { InferredColumns } from "../../formats/common/parquet_parts.ts";
 import type { TextLayout } from "../../formats/common/text_file.ts";
 import type { Outcome } from "../../formats/output_folder.ts";
@@ -59,9 +66,9 @@ export async function beginOutput(
 /** Writes a Parquet part again with the columns of all parts. */
 export async function retypeOutput(
   { destination, columns }: { destination: Destination; columns: InferredColumns },
-  path: string,
+  part: StagedFile,
 ): Promise<void> {
-  await (await import("../../formats/write.ts")).retypeFile(destination, path, columns);
+  await (await import("../../formats/write.ts")).retypeFile(destination, part, columns);
 }
 
 /** Replaces the earlier output. */

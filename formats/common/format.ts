@@ -274,10 +274,16 @@ export interface Destination {
   readonly isAdding?: boolean;
 }
 
-/** A file that a task has written. */
-export interface PartFile {
+/** A file in the staging folder of a job. */
+export interface StagedFile {
   /** Its path in the output folder, such as `year=2024/part-00003.csv`. */
   readonly path: string;
+  /** Tells it from the file of another run of its task, which may end later and have other rows. */
+  readonly run: string;
+}
+
+/** A file that a task has written. */
+export interface PartFile extends StagedFile {
   /** Number of cells with an escaped formula. */
   readonly escaped: number;
   /** Whether `readCsv` would have doubts about it, or keep its escapes, without a manifest. */

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import type { Pack, Piece as BagPiece, Skipped } from "../../collection/tasks/contract.ts";
 import { type Batch, chunksIn, fromBytes } from "../../collection/tasks/pieces.ts";
-import type { Destination, Split } from "../../formats/common/format.ts";
+import type { Destination, Split, StagedFile } from "../../formats/common/format.ts";
 import type { Declared, Field } from "../../formats/common/parquet_columns.ts";
 import { BadRowError } from "../../formats/common/writer.ts";
 import { lostPart, stagedUrl } from "../../formats/write.ts";
@@ -44,7 +44,7 @@ export class Inputs {
       case "bag":
         return this.#bag(format.fields, data as BagPiece[]);
       case "staged":
-        return this.#staged(format.destination, data as string[]);
+        return this.#staged(format.destination, data as StagedFile[]);
     }
   }
 
@@ -84,10 +84,10 @@ export class Inputs {
   }
 
   /** Loads the staged pieces one at a time, because there may be thousands. */
-  async #staged(destination: Destination, paths: readonly string[]): Promise<string> {
+  async #staged(destination: Destination, parts: readonly StagedFile[]): Promise<string> {
     const [session, storage] = [this.#session, new Storage(destination.sink.options)];
     const table = session.newName();
-    for (const [i, url] of paths.map((path) => stagedUrl(destination, path)).entries()) {
+    for (const [i, url] of parts.map((part) => stagedUrl(destination, part)).entries()) {
       const [file, copy] = [await storage.stat(url), session.newPath()];
       if (file === undefined) throw lostPart(url);
       await writeFile(copy, storage.read(file));

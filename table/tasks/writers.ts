@@ -6,8 +6,8 @@ import type { ColumnValues, Destination, Part, PartFile } from "../../formats/co
 import { folderOf } from "../../formats/hive.ts";
 import { EMPTY_PART, splitUrl } from "../../formats/manifest.ts";
 import { checkOwner } from "../../formats/output_folder.ts";
-import { partName, stagedUrl, suffixOf, writePart, writeSingleFile } from "../../formats/write.ts";
-import { joinUrl, Storage } from "../../storage/storage.ts";
+import { partName, stageFile, suffixOf, writePart, writeSingleFile } from "../../formats/write.ts";
+import { joinUrl } from "../../storage/storage.ts";
 import type { Schema } from "./common/contract.ts";
 import { identifier, literal, named, replaceInType, RESERVED, select } from "./common/sql_text.ts";
 import { writeDatabase } from "./engine/pieces.ts";
@@ -142,17 +142,8 @@ async function encodeParquet(
 }
 
 /** @param like The file that it will replace. */
-async function upload(
-  destination: Destination,
-  local: string,
-  path: string,
-  like: string,
-): Promise<PartFile> {
-  await new Storage(destination.sink.options).write(stagedUrl(destination, path), createReadStream(local), {
-    like,
-    size: statSync(local).size,
-  });
-  return { path, escaped: 0, needsManifest: false, columns: undefined };
+function upload(destination: Destination, local: string, path: string, like: string): Promise<PartFile> {
+  return stageFile(destination, path, createReadStream(local), { like, size: statSync(local).size });
 }
 
 async function countOf(session: Session, table: string): Promise<number> {

@@ -109,7 +109,7 @@ Deno.test("Writers", async (t) => {
     const { files } = await write([{ v: null }, { v: 2.5, w: 1 }, { w: 2n ** 60n }]);
     const each = await Promise.all(files.map((file) => readRows("parquet", file)));
     assertEquals(each.flat(), [{ v: null, w: null }, { v: 2.5, w: 1n }, { v: null, w: 2n ** 60n }]);
-    await assertRejects(() => write([{ v: 1n }, { v: 2.5 }]), TypeError, "pass columns");
+    await assertRejects(() => write([{ v: 1n }, { v: 2.5 }]), TypeError, "give the column another type");
     await assertRejects(() => write([{ v: "1" }, { v: 1 }]), TypeError, "pass columns");
     assertEquals(await readParquet(client, out).count(), 3);
   });
@@ -173,11 +173,9 @@ Deno.test("Readers refuse a folder that is half replaced, and a second commit or
     using folder = new Folder();
     const stage = async (job: string, count: number) => {
       const destination = await beginOutput(sinkOf("ndjson", folder.path), job, []);
-      const parts = [];
-      for (let i = 0; i < count; i++) {
-        parts.push((await writePart(destination, i, [[job]])).files[0]?.path ?? "");
-      }
-      const outcome = { parts, escaped: [] };
+      const files = [];
+      for (let i = 0; i < count; i++) files.push(...(await writePart(destination, i, [[job]])).files);
+      const outcome = { files, escaped: [] };
       return () => commitOutput(destination, outcome);
     };
     await (await stage("old", 1))();
@@ -198,9 +196,9 @@ Deno.test("Of two jobs that write to one folder, only the later one commits", as
   using folder = new Folder();
   const begin = (job: string) => beginOutput(sinkOf("ndjson", folder.path), job, []);
   const jobs = [await begin("first"), await begin("second")];
-  for (const destination of jobs) await writePart(destination, 0, [[destination.job]]);
-  const commits = jobs.map((destination) =>
-    commitOutput(destination, { parts: ["part-00000.ndjson"], escaped: [] })
+  const parts = await Promise.all(jobs.map((destination) => writePart(destination, 0, [[destination.job]])));
+  const commits = jobs.map((destination, i) =>
+    commitOutput(destination, { files: parts[i]?.files ?? [], escaped: [] })
   );
   assertEquals((await Promise.allSettled(commits)).map(({ status }) => status), ["rejected", "fulfilled"]);
   assertEquals(await readRows("ndjson", folder.path), ["second"]);

@@ -3,6 +3,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { from, readCsv, readNdjson } from "../../bag.ts";
 import { sinkOf } from "../../formats/options.ts";
+import type { StagedFile } from "../../formats/common/format.ts";
 import { beginOutput, commitOutput, discardOutput } from "../../formats/output_folder.ts";
 import { writePart } from "../../formats/write.ts";
 import type { Client } from "../../mod.ts";
@@ -36,13 +37,14 @@ function outputAt(client: Client, out: string, place: { s3?: S3Options }) {
         crypto.randomUUID(),
         [],
       );
-      const parts: string[] = [];
+      const files: StagedFile[] = [];
       return {
         async write(index: number, text: string) {
-          const { files } = await writePart(destination, index, [rowsOf([text])]);
-          parts.push(...files.map(({ path }) => path));
+          files.push(...(await writePart(destination, index, [rowsOf([text])])).files);
         },
-        commit: () => commitOutput(destination, { parts, escaped: [] }),
+        /** Like `write`, for a run that was cancelled, so that the job never gets its result. */
+        writeLate: (index: number, text: string) => writePart(destination, index, [rowsOf([text])]),
+        commit: () => commitOutput(destination, { files, escaped: [] }),
         discard: () => discardOutput(destination),
       };
     },
@@ -151,6 +153,14 @@ const CASES: Record<string, (output: Output, client: Client) => Promise<void>> =
     await assertRejects(first.commit, TypeError, "another job has begun");
     await first.discard();
     assertEquals([await read(), await files()], [["mon second"], [".dask-manifest", "part-00000.ndjson"]]);
+  },
+
+  async "keep the cancelled run of a task from replacing its rerun's part"({ read, files, begin }) {
+    const job = await begin();
+    await job.write(0, "mon rerun");
+    await job.writeLate(0, "mon cancelled");
+    await job.commit();
+    assertEquals([await read(), await files()], [["mon rerun"], [".dask-manifest", "part-00000.ndjson"]]);
   },
 
   async "finish a replacement during which another job begins and fails"({ write, read, begin }) {

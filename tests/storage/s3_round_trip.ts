@@ -19,8 +19,8 @@ for (const format of ["csv", "ndjson", "parquet"] as const) {
     const written = await Promise.all(
       partitions.map((all, i) => writePart(destination, i, [all.map((n) => ({ n }))])),
     );
-    const parts = written.flatMap(({ files }) => files.map(({ path }) => path));
-    if (isFinished) await commitOutput(destination, { parts, escaped: [] });
+    const files = written.flatMap(({ files }) => files);
+    if (isFinished) await commitOutput(destination, { files, escaped: [] });
     const read = readRows(format, folder, { s3, blockSize: 3 }) as Promise<{ n: unknown }[]>;
     return await read.then((rows) => rows.map(({ n }) => n).join(), () => "refused");
   };

@@ -5,7 +5,7 @@
  */
 
 import type { Hidden, Pack, Piece as BagPiece, Skipped } from "../../../collection/tasks/contract.ts";
-import type { Destination } from "../../../formats/common/format.ts";
+import type { Destination, StagedFile } from "../../../formats/common/format.ts";
 import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
 
 /** A column, with its type in SQL. */
@@ -150,8 +150,8 @@ export type InputFormat =
   | { readonly kind: "bag"; readonly fields: readonly Field<Declared>[] }
   | { readonly kind: "staged"; readonly destination: Destination };
 
-/** One partition of an input: its pieces, its packs, the pieces of a Bag, or the paths of staged pieces. */
-export type InputData = readonly (Piece | Pack | BagPiece | string)[];
+/** One partition of an input: its pieces, its packs, the pieces of a Bag, or staged pieces. */
+export type InputData = readonly (Piece | Pack | BagPiece | StagedFile)[];
 
 /** What a pass does with its rows, and so the type of its result. */
 export type End =

@@ -78,6 +78,6 @@ export async function writeRows<F extends keyof SinkOptions>(
 ): Promise<string> {
   const destination = { sink: sinkOf(format, folder, options), job: "", owner: "", staging: folder };
   const { files } = await writePart(destination, 0, batches);
-  for (const { path } of files) Deno.renameSync(stagedUrl(destination, path), `${folder}/${path}`);
+  for (const file of files) Deno.renameSync(stagedUrl(destination, file), `${folder}/${file.path}`);
   return `${folder}/${files[0]?.path}`;
 }
