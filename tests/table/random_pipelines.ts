@@ -210,7 +210,8 @@ const sort = fc.tuple(
 const AGGREGATES = [
   ...["count(*)", "sum(b)", "sum(d) / count(s) + 1", "avg(d)", "avg(b)", "sum(f)", "stddev(x)", "var_pop(x)"],
   ...["covar_pop(x, d)", "bool_and(k > 0)", "bit_xor(b)", "count_if(f > 0)", "approx_count_distinct(s)"],
-  ...["sum(k) filter (where s = 'a')", "arg_max(x, x)", "min({s: s, k: k})", "x.sum()", "fsum(x)", "avg(t)"],
+  ...["sum(k) filter (where s = 'a')", "arg_max(x, x)", "min({s: s, k: k})", "x.sum()", "fsum(x)"],
+  "avg(t)::varchar", // it has more digits than a Date
   ...["count(distinct s)", "median(x)", "string_agg(s order by s)", "geomean(abs(x))", "max(k, 2)"],
 ];
 const summary = fc.tuple(keys, fc.subarray(AGGREGATES, { minLength: 1, maxLength: 3 }), options).map((
