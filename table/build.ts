@@ -9,7 +9,7 @@ import { gathered, hashed, partitionsFor, ranged, runsBySize } from "./exchanges
 import { join } from "./joins.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOf, lengthOf, sliceOf, type Stage, type Stages, type Stored, withClauses } from "./stages.ts";
-import { comparedRows } from "./tasks/common/comparison.ts";
+import { approximateInAll, comparedRows } from "./tasks/common/comparison.ts";
 import type { Derived, JoinKind, Work } from "./tasks/common/contract.ts";
 import { applied } from "./tasks/common/sql_text.ts";
 
@@ -34,7 +34,7 @@ export async function lastStage(query: CheckedQuery): Promise<Stage> {
         const stage = await build(input);
         inputs.push(hidesChanges(node) ? withRowsCompared(stage, nodes[input] as Node) : stage);
       }
-      stages.approximate = node.inputs.flatMap((input) => (nodes[input] as Node).step.approximate);
+      stages.approximate = approximateInAll(node.inputs.map((input) => (nodes[input] as Node).step));
       const stage = await stageOf(query, node, inputs);
       stages.approximate = node.step.approximate;
       const isLong = stage.branches.some(({ names }) => names.length >= QUERY_STEPS_MAX);

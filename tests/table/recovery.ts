@@ -31,6 +31,10 @@ Deno.test("A Table whose rows vary", async (t) => {
       window: drawn.window([], { mean: "avg(draw) over ()" }).select("id", "mean"),
       "added to a sum": totals.derive("draw", "number", [], () => Math.random())
         .select({ noisy: "total + draw" }),
+      "filtered by a sum of its name": byKey(drawn)
+        .join(totals.select("key", { draw: "total" }), "key", { how: "semi" }),
+      "joined with a sum": drawn.select("draw")
+        .join(totals.select({ draw: "total" }), "draw", { how: "left", partitions: 1 }),
       fromBag: fromBag(bag, { id: "number", draw: "number" }),
     };
     using stack = new DisposableStack();
@@ -82,11 +86,13 @@ Deno.test("A Table whose rows vary", async (t) => {
   await t.step("recovers after a read, if only the order of rows, their sums and lists differ", async () => {
     const path = folder.file("terms.csv", "key,n,x\n1,1,1e16\n1,2,1\n1,3,-1e16\n2,4,5\n");
     const order = folder.file("order", "1234");
-    using kept = await readCsv(client, path, { columns: { key: "number", n: "number", x: "number" } })
+    const read = () => readCsv(client, path, { columns: { key: "number", n: "number", x: "number" } });
+    using kept = await read()
       .derive("place", "number", ["n"], (n: number) => Deno.readTextFileSync(order).indexOf(String(n)))
       .sort({ place: "asc" }, { limit: 4 })
       .aggregate(["key"], { x: "sum(x)", all: "list(n)" })
       .withColumns({ twice: "2 * x" })
+      .join(read(), "key", { how: "semi", partitions: 2 })
       .derive("name", "string", ["key"], (key: number) => `#${key}`)
       .sort({ key: "asc" }, { partitions: 2 })
       .persist();

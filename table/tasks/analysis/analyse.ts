@@ -5,6 +5,7 @@
 
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Analysis, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
+import type { Compared } from "../common/comparison.ts";
 import { columnOf, folded, typeHas } from "../common/sql_text.ts";
 import type { Type } from "../engine/duckdb.ts";
 import { QueryError, type Session, withSession } from "../engine/session.ts";
@@ -117,10 +118,10 @@ async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): P
   const needs = nodes.map(() => new Set<string>());
   /** For each node: the conditions of each node that reads it. */
   const conditions = nodes.map((): (readonly Condition[])[] => []);
-  const approximate: (readonly string[])[] = [];
+  const compared: Compared[] = [];
   for (const [index, { operator, inputs }] of nodes.entries()) {
-    const ofInputs = inputs.flatMap((input) => approximate[input] ?? []);
-    approximate.push(await approximateColumns(operator, checked[index] as Checked, ofInputs));
+    const [own, ofInputs] = [checked[index] as Checked, inputs.map((input) => compared[input] as Compared)];
+    compared.push({ schema: own.schema, approximate: await approximateColumns(operator, own, ofInputs) });
   }
   const steps: Step[] = [];
   for (let index = nodes.length - 1; index >= 0; index--) {
@@ -132,7 +133,7 @@ async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): P
     steps[index] = {
       ...planned.work,
       schema: wanted,
-      approximate: approximate[index] ?? [],
+      approximate: compared[index]?.approximate ?? [],
       description: planned.description,
     };
     nodes[index]?.inputs.forEach((input, side) => {

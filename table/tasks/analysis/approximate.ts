@@ -4,23 +4,21 @@
  * and lists have another order. All other columns are compared exactly after a recomputation.
  */
 
+import { approximateInAll, type Compared } from "../common/comparison.ts";
 import type { Operator } from "../common/contract.ts";
 import { columnOf, folded, typeHas } from "../common/sql_text.ts";
 import type { Checked } from "./checked.ts";
 
 const DEPENDS_ON_ORDER = /\b(?:FLOAT|DOUBLE|MAP)\b|\[/;
 
-/**
- * Returns the folded names of an operator's approximate columns.
- *
- * @param ofInputs Those of its inputs.
- */
+/** Returns the folded names of an operator's approximate columns. */
 export async function approximateColumns(
   operator: Operator,
   { schema, plan }: Checked,
-  ofInputs: readonly string[],
+  inputs: readonly Compared[],
 ): Promise<readonly string[]> {
   if (operator.kind === "given") return operator.approximate ?? [];
+  const ofInputs = inherited(operator, inputs);
   const computed = "columns" in operator ? operator.columns.filter(({ formula }) => formula) : [];
   const found: string[] = [];
   for (const column of schema.filter(({ type }) => typeHas(type, DEPENDS_ON_ORDER))) {
@@ -34,4 +32,11 @@ export async function approximateColumns(
     if (isApproximate) found.push(name);
   }
   return found;
+}
+
+/** Returns the names that are approximate in the rows that an operator takes from its inputs. */
+function inherited(operator: Operator, inputs: readonly Compared[]): readonly string[] {
+  if (operator.kind !== "join") return inputs.flatMap(({ approximate }) => approximate);
+  const isFilter = operator.how === "semi" || operator.how === "anti";
+  return approximateInAll(isFilter ? inputs.slice(0, 1) : inputs);
 }

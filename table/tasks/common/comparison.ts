@@ -5,11 +5,21 @@
  * covers the rows that go into them.
  */
 
-import type { Clause, Schema } from "./contract.ts";
-import { folded, namesOf, RESERVED, typeHas } from "./sql_text.ts";
+import type { Clause, Schema, Step } from "./contract.ts";
+import { columnOf, folded, namesOf, RESERVED, typeHas } from "./sql_text.ts";
 
 /** The SQL function that adds a hash to the checksum of the running task, and returns true. */
 export const ADD_TO_CHECKSUM = { name: `${RESERVED}add_to_checksum`, id: -1 } as const;
+
+/** The columns of an input, and which of them are approximate. */
+export type Compared = Pick<Step, "schema" | "approximate">;
+
+/** Returns the names that are approximate in each input that has them. A join's sides may share a name. */
+export function approximateInAll(inputs: readonly Compared[]): string[] {
+  return inputs.flatMap(({ approximate }) => approximate).filter((name) =>
+    inputs.every(({ schema, approximate }) => approximate.includes(name) || !columnOf(schema, name))
+  );
+}
 
 /** Returns an expression for an unsigned 32-bit hash of a row. */
 export function rowHash(schema: Schema, approximate: readonly string[]): string {
