@@ -322,6 +322,7 @@ export class ClientState {
       case "locate-positions":
       case "event":
       case "job-cancelled":
+      case "trust-changed":
       case "pending-work":
       case "stream-closed":
       case "close-stream":

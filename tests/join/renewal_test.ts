@@ -3,7 +3,7 @@
 import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import { DistributedError, type Security, workerClient } from "../../mod.ts";
+import { DistributedError, workerClient } from "../../mod.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { NannyShell } from "../../worker/nanny/nanny_shell.ts";
@@ -30,8 +30,10 @@ function suspendable() {
 }
 
 /** Returns the fingerprint of the certificate that the listener at `address` presents. */
-async function certificateAt(address: Address, security: Security): Promise<string | undefined> {
-  await using comm = await systemPlatform.network.connect(address, await loadCommOptions(security, "client"));
+async function certificateAt(address: Address, { pki }: TokenCluster): Promise<string | undefined> {
+  const options = await loadCommOptions(pki.security, "client");
+  options.context?.receive({ revoked: [], roots: [pki.issuers.worker.cert] });
+  await using comm = await systemPlatform.network.connect(address, options);
   return comm.tls?.peer.fingerprint256;
 }
 
@@ -97,7 +99,7 @@ Deno.test("Nanny passes renewed certificates to its worker, and to the worker's 
   const { state, platform } = suspendable();
   const options = { join: await cluster.token({ allowSubmit: true }), nthreads: 1, name: "n" };
   await using nanny = await NannyShell.start(undefined, options, undefined, platform);
-  const presented = () => certificateAt(nanny.workerAddress as Address, cluster.pki.security);
+  const presented = () => certificateAt(nanny.workerAddress as Address, cluster);
   const first = await presented();
   const running = client.submit(async () => {
     await using inner = await workerClient();
@@ -108,7 +110,7 @@ Deno.test("Nanny passes renewed certificates to its worker, and to the worker's 
   state.aheadMs = 5 * DAY_MS;
   await log.line(/Renewed the certificate of/);
   state.aheadMs = 0; // before the next look at the clock, so that there is one renewal
-  const renewed = await certificateAt(nanny.address, cluster.pki.security);
+  const renewed = await certificateAt(nanny.address, cluster);
   assertNotEquals(renewed, first);
   while (await presented() !== renewed); // the message to the worker's process is on its way
   await client.event("renewed").set();

@@ -6,7 +6,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { Client, Nanny, Scheduler, type Security, Worker } from "../../mod.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { CertificateRule } from "../../security/authorization.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { accepts, TokenCluster } from "../support/clusters/token_cluster.ts";
@@ -82,7 +82,9 @@ Deno.test("Nanny has the scheduler's rules before its first worker registers", a
     nthreads: 1,
     plugins: [{
       async setup({ address }) {
-        for (const caller of [stranger, security]) served.push(await accepts(address, caller, "client"));
+        for (const caller of [stranger, security]) {
+          served.push(await accepts(address as Address, caller, "client"));
+        }
       },
     }],
   });

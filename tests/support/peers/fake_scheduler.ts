@@ -12,6 +12,9 @@ export async function connectAs(address: string, security: Security, role: TlsRo
   return await connect(address, await loadCommOptions(security, role));
 }
 
+/** The answers to what a worker asks before it registers. */
+const BEFORE_REGISTERING: Readonly<Record<string, unknown>> = { outer_hosts: [], get_trust: { revoked: [] } };
+
 /** Listens as a scheduler, and hands each connection to the test, by its first operation. */
 export class FakeScheduler implements AsyncDisposable {
   readonly #listener: Listener;
@@ -45,8 +48,9 @@ export class FakeScheduler implements AsyncDisposable {
 
   async #greet(comm: Comm): Promise<void> {
     const request = await comm.read() as { readonly op: string };
-    if (request.op !== "outer_hosts") return this.#slot(request.op).resolve(comm);
-    await comm.write([]); // a worker asks before it registers
+    const answer = BEFORE_REGISTERING[request.op];
+    if (answer === undefined) return this.#slot(request.op).resolve(comm);
+    await comm.write(answer);
     await this.#greet(comm);
   }
 
