@@ -5,9 +5,11 @@
  */
 
 import { isIP } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import type { NameAttributes } from "../../security/material/certificate_authority.ts";
 import type { Certificate } from "../../security/x509/certificate.ts";
 import { IP_ADDRESS } from "../../security/x509/general_names.ts";
+import { identityUri } from "../../security/x509/identity.ts";
 
 /** Subject alternative names of a certificate. */
 export interface AlternativeNames {
@@ -19,6 +21,12 @@ export interface AlternativeNames {
 /** All names of a certificate. */
 export interface Names extends AlternativeNames {
   readonly subject: NameAttributes;
+}
+
+/** The names of a certificate that is being replaced. */
+export interface EarlierNames extends Names {
+  /** The URI that gives a certificate with other alternative names the same identity. */
+  readonly identityUri: string;
 }
 
 /** No alternative names. */
@@ -33,7 +41,8 @@ export function namesOfPlace(name: string): AlternativeNames {
 }
 
 /** Returns the names of a certificate; undefined if it has a kind of name that can't be written again. */
-export function namesOf({ subject, extensions: { names, dnsNames, uris } }: Certificate): Names | undefined {
+export function namesOf(certificate: Certificate): EarlierNames | undefined {
+  const { subject, extensions: { names, dnsNames, uris } } = certificate;
   const ipAddresses = names.filter(({ tag, content }) =>
     tag === IP_ADDRESS && [4, 16].includes(content.length)
   )
@@ -42,7 +51,21 @@ export function namesOf({ subject, extensions: { names, dnsNames, uris } }: Cert
     );
   const isWritable = subject.every(([type]) => ["O", "OU", "CN"].includes(type)) &&
     dnsNames.length + ipAddresses.length + uris.length === names.length;
-  return isWritable ? { subject: subject as NameAttributes, dnsNames, ipAddresses, uris } : undefined;
+  if (!isWritable) return undefined;
+  return {
+    subject: subject as NameAttributes,
+    dnsNames,
+    ipAddresses,
+    uris,
+    identityUri: identityUri(certificate),
+  };
+}
+
+/** Gives a scheduler with new alternative names its earlier identity, which tokens and joined workers pin. */
+export function keepingIdentity(names: Names, earlier: EarlierNames | undefined): Names {
+  const alternative = ({ dnsNames, ipAddresses, uris }: Names) => [dnsNames, ipAddresses, uris];
+  if (earlier === undefined || isDeepStrictEqual(alternative(names), alternative(earlier))) return names;
+  return { ...names, uris: [...new Set([...names.uris, earlier.identityUri])] };
 }
 
 /** Replaces each kind of alternative name of which `given` has any, by those and the ones in `defaults`. */

@@ -32,6 +32,8 @@ import { createIssuers, issuersOf, workerIssuerIn } from "./create_issuers.ts";
 import { tlsSchedulerAddress } from "../flags/tls_scheduler_address.ts";
 import {
   type AlternativeNames,
+  type EarlierNames,
+  keepingIdentity,
   type Names,
   namesOf,
   namesOfPlace,
@@ -171,7 +173,8 @@ async function createPair(folder: string, wanted: WantedPair, days: number, forc
     : NO_NAMES;
   const organization = ca.flatMap(([type, value]) => type === "O" ? [["O", value] as const] : []);
   const base: Names = earlier ?? { subject: [...organization, ["OU", role], ["CN", name]], ...defaults };
-  const names = withGiven(withAttribute(base, "OU", role, ROLES), wanted.names, defaults);
+  const given = withGiven(withAttribute(base, "OU", role, ROLES), wanted.names, defaults);
+  const names = role === "scheduler" || name === SHARED.scheduler ? keepingIdentity(given, earlier) : given;
   const uris = access === undefined ? names.uris : withLevel(names.uris, access);
   const pair = await issue(authority, { ...names, uris }, days, () => workerIssuerIn(folder));
   const files = [...filesOf(name, pair), ...await configOfPair(folder, name, role, pair)];
@@ -318,7 +321,7 @@ function configOfRole(
  * Returns the names of the folder's certificate `name`, from its PEM file or else from the file `config`.
  * Returns undefined if there is none.
  */
-async function earlierNames(folder: string, name: string, config: string): Promise<Names | undefined> {
+async function earlierNames(folder: string, name: string, config: string): Promise<EarlierNames | undefined> {
   let file = path(folder)(`${name}.pem`);
   let certificate = readCertificate(file, await readText(folder, `${name}.pem`));
   if (certificate === undefined) {
@@ -478,7 +481,7 @@ function summary(folder: string, { days, address, pairs, foreign, issuers }: Mad
     : `undefined, { config: ${JSON.stringify(at("client.yaml"))} }`;
   const kept = foreign.map((role) => `${role}.yaml was not written by this command, and is left as it is.\n`);
   const { host, port } = addressHostPort(address);
-  const portFlag = port === DEFAULT_PORT ? "" : ` --port ${port}`;
+  const portFlag = port === DEFAULT_PORT || !foreign.includes("scheduler") ? "" : ` --port ${port}`;
   const machines = host === LOOPBACK
     ? "The address is this machine's. For a cluster on several machines, give --address HOST."
     : "Copy each file to the machines of its role.";

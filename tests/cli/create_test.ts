@@ -106,7 +106,7 @@ Deno.test("security/create --address goes into the files, the scheduler's certif
   await inFolder(async (folder) => {
     const certs = `${folder}/my certs`;
     const { stdout, stderr } = await create(folder, certs, "--address", "[fd00::5]:9000");
-    assertStringIncludes(stdout, `/scheduler --config '${certs}/scheduler.yaml' --port 9000\n`, stderr);
+    assertStringIncludes(stdout, `/scheduler --config '${certs}/scheduler.yaml'\n`, stderr);
     const config = loadConfig({ path: `${certs}/worker.yaml`, env: {} });
     assertEquals(config.text("scheduler-address"), "tls://[fd00::5]:9000");
     assertEquals(setting(`${certs}/worker.yaml`, "scheduler.key"), undefined);
