@@ -14,6 +14,7 @@ import { PROFILE } from "./commands/profile.ts";
 import { REVOKE } from "./commands/revoke.ts";
 import { STORY } from "./commands/story.ts";
 import { STATUS } from "./commands/status.ts";
+import { TOKENS } from "./commands/tokens.ts";
 import { TOP } from "./commands/top.ts";
 
 /** Commands by name. The `dask` command has them too. */
@@ -29,6 +30,7 @@ export const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   dashboard: DASHBOARD,
   dump: DUMP,
   cache: CACHE,
+  tokens: TOKENS,
   revoke: REVOKE,
 };
 

@@ -57,7 +57,7 @@ export interface JournalSummary {
   readonly metadata: readonly string[];
   /** The plugins that clients have registered. */
   readonly plugins: readonly { name: string; role: string; runtime: string }[];
-  /** The ids of the joined workers and tokens that were revoked. */
+  /** The ids of the joined workers and tokens that were revoked under 0.3, which kept them here. */
   readonly revoked: readonly string[];
 }
 

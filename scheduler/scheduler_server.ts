@@ -77,6 +77,7 @@ import { WorkerMachines } from "./streams/worker_machines.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
 import { Joining } from "./join/joining.ts";
+import { TokenRecords } from "./join/token_records.ts";
 import { JournalWriter } from "./journal/journal_writer.ts";
 import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
@@ -158,6 +159,7 @@ export class SchedulerServer {
     commOptions: CommOptions,
     parts: SchedulerParts,
     journal: OpenedJournal | undefined,
+    records: TokenRecords,
   ) {
     const { platform = systemPlatform, makeState = standardState } = parts;
     const { clock } = platform;
@@ -245,7 +247,7 @@ export class SchedulerServer {
     });
     fanOut.plugins.restore(facts.of("plugin"));
     const joining = this.#joining = new Joining(
-      { context: commOptions.context, state, driver, peers, clock, journal: journal?.writer.name },
+      { context: commOptions.context, state, driver, peers, clock, records },
       settings.join,
       facts,
       parts.redeemToken,
@@ -340,12 +342,20 @@ export class SchedulerServer {
     const journal = options.journal === undefined
       ? undefined
       : await openJournal(options.journal, parts, opened);
+    const revoked = journal?.facts.flatMap(({ kind, id }) => kind === "revoked" ? id.map(String) : []) ?? [];
+    const records = await TokenRecords.open(settings.join.ledgers, revoked);
     const recording = options.record === undefined ? undefined : await RecordingFile.open(options.record);
     const onRecord = recording === undefined ? parts.onRecord : (line: string) => recording.write(line);
-    const shell = new SchedulerServer(settings, commOptions, {
-      ...parts,
-      ...onRecord !== undefined && { onRecord },
-    }, journal);
+    const shell = new SchedulerServer(
+      settings,
+      commOptions,
+      {
+        ...parts,
+        ...onRecord !== undefined && { onRecord },
+      },
+      journal,
+      records,
+    );
     shell.#recording = recording;
     opened.move();
     try {

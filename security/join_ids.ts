@@ -24,7 +24,7 @@ const ID_KINDS = {
 const ID = /^(?:(token|issuer)|(worker)-[0-9a-f]{12})-[0-9a-f]{12}$/;
 /**
  * Each random part of an id is a multiple of this prime, so that any wrong digit and any two swapped digits
- * are noticed. A scheduler has no list of tokens in which it could look an id up.
+ * are noticed. A scheduler need not know a token, so it can't look an id up.
  */
 const CHECK_PRIME = 251;
 const PREFIX = "urn:dask:";
@@ -32,6 +32,9 @@ const PREFIX = "urn:dask:";
 const ALLOW_SUBMIT = `${PREFIX}allow-submit`;
 /** The start of the URI that carries `belowCaUntil` through renewals, for a scheduler that has restarted. */
 const BELOW_CA = `${PREFIX}below-ca-until:`;
+
+/** The start of the URI that says how many workers a token admits. */
+const USES = `${PREFIX}uses:`;
 
 /** The rights of each kind of peer. They apply with and without authorization rules. */
 export const JOINED_GRANTS: Readonly<Record<JoinedPeer["kind"], Grant>> = {
@@ -92,6 +95,17 @@ export function idIn(certificate: Certificate, kind: JoinCertificateKind): strin
 /** Whether a token's or a worker's certificate claims that tasks may act as clients. */
 export function allowsSubmit(certificate: Certificate): boolean {
   return certificate.extensions.uris.includes(ALLOW_SUBMIT);
+}
+
+/** Returns the alternative names that limit a token to `uses` workers; none if that is undefined. */
+export function usesUris(uses: number | undefined): string[] {
+  return uses === undefined ? [] : [USES + uses];
+}
+
+/** Returns how many workers a token's certificate admits; undefined if it has no limit. */
+export function usesIn({ extensions: { uris } }: Certificate): number | undefined {
+  const uri = uris.find((one) => one.startsWith(USES));
+  return uri === undefined ? undefined : parseInt(uri.slice(USES.length)) || 0;
 }
 
 /** Whether a certificate claims to be a token's or a joined worker's. Nobody renews those by hand. */
@@ -155,6 +169,7 @@ export function joinedOf(path: readonly Certificate[]): JoinedPeer | undefined {
       token: kind === "token" ? id : tokenIdOf(id),
       issuer,
       allowSubmit: allowsSubmit(leaf),
+      ...usesIn(leaf) !== undefined && { uses: usesIn(leaf) },
       ...belowCaUntil > 0 && { belowCaUntil },
     };
   }

@@ -77,7 +77,7 @@ function summaryText(path: string, summary: JournalSummary): string {
     section("Events that are set", ["name"], summary.events, Array.of),
     section("Metadata", ["name"], summary.metadata, Array.of),
     section("Plugins", ["name", "role", "runtime"], plugins, (one) => [one.name, one.role, one.runtime]),
-    section("Revoked workers and tokens", ["id"], summary.revoked, Array.of),
+    section("Workers and tokens that 0.3 revoked", ["id"], summary.revoked, Array.of),
   ].flat();
   const body = sections.length > 0
     ? sections

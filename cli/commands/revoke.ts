@@ -33,7 +33,7 @@ export const REVOKE: Subcommand = {
     if (args.some((argument) => looksLikeToken(argument.replace(/^--token=/, "")))) {
       throw new UsageError("Give --token the id or the file of a token, not the token itself");
     }
-    const own = { flags: FLAGS, operand: "NAME", isOperandOptional: true };
+    const own = { flags: FLAGS, operand: "NAME", operandFlag: "token" };
     const target = await parseCommand("revoke", `${REVOKE.about}.\n${DETAILS}`, args, own);
     if (target === undefined) return;
     const { operand, flags: { text: { token } } } = target;
@@ -79,7 +79,7 @@ function outcomeText({ id, workers, saved_in: savedIn }: Revoked): string {
       ? `Withdrew ${id}, with all workers that joined by it.`
       : `Revoked ${id}. Its token, ${tokenIdOf(id)}, admits no more workers.`,
     workers.length === 0 ? "No connected worker was affected." : `Ended: ${workers.join(", ")}`,
-    ...savedIn === null ? [] : [`Saved in the scheduler's file ${savedIn}`],
+    ...savedIn.map((path) => `Saved in the scheduler's file ${path}`),
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }

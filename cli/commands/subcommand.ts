@@ -65,6 +65,8 @@ export interface CommandArguments {
    * Whether the operand may be left out. A single argument is then the address if it has a scheme or a port.
    */
   readonly isOperandOptional?: boolean;
+  /** A flag that replaces the operand. Without it, the first argument is the operand, even an address. */
+  readonly operandFlag?: string;
 }
 
 /** A {@linkcode CommandTarget} plus the subcommand's own arguments. */
@@ -85,18 +87,21 @@ export async function parseCommand(
   const known = { ...own.flags, ...FLAGS };
   const flags = parseFlags(args, known);
   if (flags.on["help"] === true) {
-    const shown = own.isOperandOptional ? `[${own.operand}]` : own.operand;
+    const shown = own.isOperandOptional || own.operandFlag ? `[${own.operand}]` : own.operand;
     const positional = shown === undefined ? "ADDRESS" : `${shown} ADDRESS`;
     printText(helpText(`${commandLine(name)} [OPTIONS] ${positional}`, about, known));
     return undefined;
   }
-  const isLeftOut = own.isOperandOptional && flags.positional.length <= 1 &&
+  const mayBeLeftOut = own.operandFlag === undefined
+    ? own.isOperandOptional
+    : flags.text[own.operandFlag] !== undefined || flags.positional.length === 0;
+  const isLeftOut = mayBeLeftOut && flags.positional.length <= 1 &&
     flags.positional.every((argument) => /:\/\/|:\d+$/.test(argument));
   const [operand, ...rest] = own.operand === undefined || isLeftOut
     ? ["", ...flags.positional]
     : flags.positional;
   if (operand === undefined) throw new UsageError(`${own.operand} is missing`);
-  if (/^t(?:ls|cp):\/\//.test(operand)) {
+  if (own.operandFlag === undefined && /^t(?:ls|cp):\/\//.test(operand)) {
     throw new UsageError(`"${operand}" is an address, but ${own.operand} must come before the address`);
   }
   const [address, more] = rest;

@@ -5,6 +5,7 @@ import { isLoopback } from "../../comm/core/host_resolution.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { needsDeno, runtime } from "../../internal/js_runtime_compat.ts";
 import type { Config } from "../../runtime/config/config.ts";
+import { addToLedger, ledgerPaths, type TokenEntry } from "../../security/join/ledger.ts";
 import { decodeToken, encodeToken, type JoinToken, makeToken } from "../../security/join/token.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/tls_context.ts";
 import type { Pair } from "../../security/material/certificate_authority.ts";
@@ -12,13 +13,22 @@ import { SecurityError } from "../../security/material/errors.ts";
 import { keyBelongsTo, privateKeyOf } from "../../security/material/keys.ts";
 import { certificatePem, readPems } from "../../security/material/pem.ts";
 import { configuredSecurity } from "../../security/security.ts";
+import { parseCertificate } from "../../security/x509/certificate.ts";
 import { CONFIG_FLAGS, configFromFlags } from "../flags/config_flags.ts";
-import { durationMs, type Flags, helpText, parseFlags, UsageError, valueFrom } from "../flags/flags.ts";
+import {
+  durationMs,
+  type Flags,
+  helpText,
+  parseFlags,
+  UsageError,
+  valueFrom,
+  wholeNumber,
+} from "../flags/flags.ts";
 import { tlsSchedulerAddress } from "../flags/tls_scheduler_address.ts";
 import { commandLine } from "../program/command_name.ts";
 import { printText } from "../program/run_as_process.ts";
 
-const ABOUT = "Makes a token with which any number of workers can join, from the scheduler's configuration.";
+const ABOUT = "Makes a token with which workers can join, from the scheduler's configuration.";
 
 const FLAGS: Flags = {
   ...CONFIG_FLAGS,
@@ -28,6 +38,7 @@ const FLAGS: Flags = {
     help: "Write the token to a file that only you can read [print it]",
   },
   ttl: { type: "string", value: "TIME", help: "How long workers can join with the token [1h]" },
+  uses: { type: "string", value: "N", help: "How many workers can join with the token [any number]" },
   "allow-submit": { type: "boolean", help: "Let the tasks of its workers call actors and submit tasks" },
   address: {
     type: "string",
@@ -57,6 +68,8 @@ export async function createToken(args: readonly string[]): Promise<undefined> {
   }
   const ttlMs = durationMs("ttl", ttl);
   if (ttlMs < 1000) throw new UsageError(`--ttl must be at least 1s, not "${ttl}"`);
+  const limit = flags.text["uses"];
+  const uses = limit === undefined ? undefined : wholeNumber("uses", limit, 1, 1_000_000);
   const config = configFromFlags(flags);
   const security = configuredSecurity(config);
   if (security.tlsSchedulerCert === undefined) {
@@ -66,8 +79,11 @@ export async function createToken(args: readonly string[]): Promise<undefined> {
   }
   const address = addressOf(given, config);
   const context = await loadTlsContext(security, "scheduler");
+  const issuer = await issuerOf(context, config);
+  checkTtl(ttl, ttlMs, issuer);
   const token = await makeToken({
-    issuer: await issuerOf(context, config),
+    issuer,
+    uses,
     address,
     scheduler: context.certificate,
     ca: TlsContext.material(context).ca.join(""),
@@ -77,7 +93,29 @@ export async function createToken(args: readonly string[]): Promise<undefined> {
   const line = `${encodeToken(token)}\n`;
   if (output === "-") printText(line);
   else await writeToken(output, line);
-  runtime.print("stderr", new TextEncoder().encode(summary(token)));
+  const { id, expires, allowSubmit } = token;
+  const terms = { expires: expires.toISOString(), uses: uses ?? null, allowSubmit };
+  await record({ kind: "token", id, issuer: token.issuer, ...terms }, config);
+  runtime.print("stderr", new TextEncoder().encode(summary(token, uses)));
+}
+
+/** Refuses a lifetime that the token would not have. */
+function checkTtl(given: string, ttlMs: number, issuer: Pair): void {
+  const { validTo } = parseCertificate(issuer.cert);
+  const leftMs = validTo.getTime() - Date.now();
+  if (ttlMs <= leftMs) return;
+  const days = Math.floor(leftMs / 86_400_000);
+  const remedy = days > 0
+    ? `give at most ${days}d`
+    : `renew the CA with "${commandLine("certs")} FOLDER --force"`;
+  throw new UsageError(
+    `--ttl ${given} lasts longer than the token issuer, which ends on ${validTo.toISOString()}: ${remedy}`,
+  );
+}
+
+/** Notes the token for `dask tokens`, where that is allowed. A token works without the note. */
+async function record(entry: TokenEntry, config: Config): Promise<void> {
+  await Promise.allSettled(ledgerPaths(config).map((path) => addToLedger(path, [entry])));
 }
 
 /** Returns the scheduler's address. `--address` without a port has the configured one. */
@@ -152,9 +190,11 @@ async function holdsToken(path: string): Promise<boolean> {
   }
 }
 
-function summary({ id, address, expires, allowSubmit }: JoinToken): string {
+function summary({ id, address, expires, allowSubmit }: JoinToken, uses: number | undefined): string {
   const lines = [
-    `Made ${id} for ${address}, until ${expires.toISOString()}.`,
+    `Made ${id} for ${address}, until ${expires.toISOString()}${
+      uses === undefined ? "" : `, for ${uses === 1 ? "1 worker" : `${uses} workers`}`
+    }.`,
     `Keep it secret: whoever has it can join as a worker${allowSubmit ? ", and submit tasks" : ""}.`,
   ];
   if (isLoopback(addressHostPort(address).host)) {

@@ -97,6 +97,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "join_cluster": "t",
     "renew_certificate": "w",
     "get_trust": "w",
+    "list_tokens": "A",
     "revoke": "A",
     "register_nanny_plugin": "A",
     "register_scheduler_plugin": "A",

@@ -36,6 +36,7 @@ import { PLACE } from "../../protocol/messages/types/name_validators.ts";
 import { PLUGIN } from "../../runtime/plugins/plugin_set.ts";
 import type { SchedulerPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
+import { ledgerPaths } from "../../security/join/ledger.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
 import { defaultTaskMemory, valuesThatFit } from "./memory_limits.ts";
@@ -150,8 +151,8 @@ export interface SchedulerOptions extends HttpOptions {
 export interface JoinSettings {
   /** Milliseconds for which their certificates are valid. */
   readonly lifetimeMs: number;
-  /** The configuration whose file saves revocations; undefined if the option `tlsRevoked` overrides it. */
-  readonly config: Config | undefined;
+  /** The files that keep revocations and the uses of tokens. */
+  readonly ledgers: readonly string[];
 }
 
 /** {@linkcode SchedulerOptions} with all defaults filled in. */
@@ -207,7 +208,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
     verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,
     join: {
       lifetimeMs: joinedLifetime(config),
-      config: options.security?.tlsRevoked === undefined ? config : undefined,
+      ledgers: hasTls ? ledgerPaths(config, options.journal) : [],
     },
     state: {
       disconnectedPerHost: limits.linksPerHost,

@@ -7,6 +7,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import { refusal } from "../streams/authorization.ts";
 import { SigningQueue } from "./signing_queue.ts";
+import type { TokenRecords } from "./token_records.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -30,10 +31,18 @@ export class CertificateRequests {
   readonly #clock: Clock;
   readonly #lifetimeMs: number;
   readonly #redeemToken: RedeemToken;
+  readonly #records: TokenRecords;
   readonly #queue: SigningQueue;
 
   /** @param lifetimeMs How long the certificates are valid. */
-  constructor(context: TlsContext | undefined, clock: Clock, lifetimeMs: number, redeemToken: RedeemToken) {
+  constructor(
+    context: TlsContext | undefined,
+    clock: Clock,
+    lifetimeMs: number,
+    redeemToken: RedeemToken,
+    records: TokenRecords,
+  ) {
+    this.#records = records;
     this.#context = context;
     this.#clock = clock;
     this.#lifetimeMs = lifetimeMs;
@@ -64,6 +73,9 @@ export class CertificateRequests {
     await this.#queue.turn(`${op} ${joined.token}`, signal);
     const { signRequest } = await import("../../security/join/sign_request.ts");
     const signed = await signRequest(context, joined, request, this.#lifetimeMs);
+    // Counted last, so that an invalid request takes no use.
+    const fault = joined.kind === "token" ? await this.#records.use(joined, validTo, signed.id) : undefined;
+    if (fault !== undefined) throw refusal(comm, op, fault, context.refusals);
     const what = joined.kind === "token" ? `joined with ${joined.token}` : "renewed its certificate";
     logger.info(
       `Worker ${signed.id} ${what} from ${comm.peerAddress}, valid until ${signed.validTo.toISOString()}` +

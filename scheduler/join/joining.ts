@@ -12,12 +12,13 @@ import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { CertificateRequests, type RedeemToken } from "./certificate_requests.ts";
 import { CertificatesBelowCa } from "./certificates_below_ca.ts";
 import { type RevocationHost, Revocations } from "./revocations.ts";
+import { listTokens } from "./token_list.ts";
 import { type TrustingPeer, TrustUpdates } from "./trust_updates.ts";
 
 const logger = getLogger("distributed.scheduler");
 
 /** What joining needs from its scheduler. */
-export interface JoinHost extends Omit<RevocationHost, "context" | "updates" | "saveInFile"> {
+export interface JoinHost extends Omit<RevocationHost, "context" | "updates"> {
   /** Undefined without TLS; all operations are then refused. */
   readonly context: TlsContext | undefined;
 }
@@ -31,24 +32,20 @@ export class Joining {
   readonly #host: JoinHost;
   readonly #updates: TrustUpdates | undefined;
 
-  /** Applies the revocations in `facts`, so it must be created before the scheduler listens. */
+  /** Applies the saved revocations, so it must be created before the scheduler listens. */
   constructor(
     host: JoinHost,
-    { lifetimeMs, config }: JoinSettings,
+    { lifetimeMs }: JoinSettings,
     facts: StoredFacts,
     redeemToken: RedeemToken = () => true,
   ) {
-    const { context, peers, clock } = host;
+    const { context, peers, clock, records } = host;
     this.#host = host;
-    const requests = new CertificateRequests(context, clock, lifetimeMs, redeemToken);
+    const requests = new CertificateRequests(context, clock, lifetimeMs, redeemToken, records);
     const updates = this.#updates = context && new TrustUpdates(context, peers);
-    const saveInFile = async (id: string) => {
-      if (config === undefined) throw new Error('its option "tlsRevoked" overrides the configuration');
-      return await (await import("./revocation_file.ts")).saveRevocation(config, id);
-    };
-    const restored = facts.of("revoked").map(({ id: [id] }) => id);
+    if (context?.acceptsJoins === true) records.warnOfUnread();
     const revocations = context && updates &&
-      new Revocations({ ...host, context, updates, saveInFile }, restored);
+      new Revocations({ ...host, context, updates });
     this.belowCa = context && new CertificatesBelowCa({ ...host, context }, facts, lifetimeMs);
     this.handlers = {
       get_trust: () => updates?.current ?? { revoked: [] },
@@ -58,6 +55,8 @@ export class Joining {
         if (joined !== undefined) this.belowCa?.saw(joined);
         return requests.answer(request, comm, signal);
       },
+      list_tokens: () =>
+        context === undefined ? { tokens: [], revoked: [] } : listTokens({ ...host, context }),
       revoke: (request, comm) => {
         if (revocations !== undefined) return revocations.revoke(request, comm);
         const text =

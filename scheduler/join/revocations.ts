@@ -3,7 +3,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
-import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { TimeoutError } from "../../internal/errors.ts";
 import type { Revoke, Revoked } from "../../protocol/messages/requests/joining.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { joinIdKind } from "../../security/join_ids.ts";
@@ -11,6 +11,7 @@ import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { PeerRegistry } from "../driver/peer_registry.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
+import type { TokenRecords } from "./token_records.ts";
 import type { TrustUpdates } from "./trust_updates.ts";
 
 const logger = getLogger("distributed.scheduler");
@@ -26,24 +27,22 @@ export interface RevocationHost {
   readonly peers: PeerRegistry;
   readonly updates: TrustUpdates;
   readonly clock: Clock;
-  /** Path of the journal; undefined without one. */
-  readonly journal: string | undefined;
-  /** Saves an id in the configuration file, and returns its path. Rejects with the reason if it can't. */
-  readonly saveInFile: (id: string) => Promise<string>;
+  readonly records: TokenRecords;
 }
 
 /** The ids that were revoked by request. They add to the scheduler's `tlsRevoked`. */
 export class Revocations {
   readonly #host: RevocationHost;
-  readonly #ids: Set<string>;
-  /** The latest write of the configuration file. Writes must not overlap. */
-  #saving: Promise<unknown> = Promise.resolve();
 
-  /** @param restored The ids in the journal. They take effect at once. */
-  constructor(host: RevocationHost, restored: readonly string[]) {
+  /** The saved revocations take effect at once. */
+  constructor(host: RevocationHost) {
     this.#host = host;
-    this.#ids = new Set(restored);
-    if (restored.length > 0) host.context.receive({ revoked: restored });
+    this.#apply();
+  }
+
+  #apply(): void {
+    const revoked = this.#host.records.of("revoked").map(({ id }) => id);
+    if (revoked.length > 0) this.#host.context.receive({ revoked });
   }
 
   /**
@@ -53,17 +52,16 @@ export class Revocations {
    */
   async revoke(request: Revoke, comm: Comm): Promise<Revoked> {
     const id = this.#idOf(request);
-    const by = `"${comm.tls?.peer.name ?? "a client"}" at ${comm.peerAddress}`;
-    logger.warning(`Revoking ${id} at the request of ${by}`);
-    const saving = this.#save(id);
+    const { records, clock } = this.#host;
+    const by = comm.tls?.peer.name ?? "a client";
+    logger.warning(`Revoking ${id} at the request of "${by}" at ${comm.peerAddress}`);
+    records.add({ kind: "revoked", id, at: new Date(clock.time() * 1000).toISOString(), by });
+    const saving = records.save();
     const workers = await this.#dismiss(id);
-    this.#ids.add(id);
-    this.#host.context.receive({ revoked: [...this.#ids] });
-    const saved = await saving;
-    if (saved.unsaved !== null) {
-      logger.error(`The revocation of ${id} is not saved, because ${saved.unsaved}`);
-    }
-    return { id, workers, ...saved };
+    this.#apply();
+    const { paths, fault } = await saving;
+    if (fault !== null) logger.error(`The revocation of ${id} is not saved, because ${fault}`);
+    return { id, workers, saved_in: paths, unsaved: fault };
   }
 
   #idOf({ kind, name }: Revoke): string {
@@ -109,22 +107,6 @@ export class Revocations {
     using deadline = new Deadline({ timeout: NOTICE_MS }, tooLate, clock);
     await Promise.all(ended.map(({ peer }) => peer.stream.close(deadline.signal)));
     return ended.map(({ name }) => name);
-  }
-
-  /** Saves `id` in the journal, or else in the configuration file. Never rejects. */
-  async #save(id: string): Promise<Pick<Revoked, "saved_in" | "unsaved">> {
-    const { driver, journal, saveInFile } = this.#host;
-    let journalFault = "the scheduler has no journal";
-    if (journal !== undefined) {
-      driver.handle([{ op: "fact-changed", change: { kind: "revoked", id: [id], value: {} } }]);
-      const refusal = await driver.committed().catch(messageOf);
-      if (refusal === undefined) return { saved_in: journal, unsaved: null };
-      journalFault = `the scheduler can't write its journal (${refusal})`;
-    }
-    return await (this.#saving = this.#saving.then(() => saveInFile(id)).then(
-      (path) => ({ saved_in: path, unsaved: null }),
-      (error) => ({ saved_in: null, unsaved: `${journalFault}, and ${messageOf(error)}` }),
-    ));
   }
 }
 

@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { asBuffer, concatenate, hasSameBytes } from "../../internal/bytes.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { decodeTextFile } from "../../internal/user_files.ts";
-import { allowsSubmit, idIn, joinIdKind, joinUris, newJoinId } from "../join_ids.ts";
+import { allowsSubmit, idIn, joinIdKind, joinUris, newJoinId, usesUris } from "../join_ids.ts";
 import { unwrapped } from "../material/token_text.ts";
 import { loadTlsContext, type TlsContext } from "../live/tls_context.ts";
 import { CLOCK_SKEW_MS, loadSigner, type Pair } from "../material/certificate_authority.ts";
@@ -59,6 +59,8 @@ export interface TokenOptions {
   readonly ttlMs: number;
   /** Whether the tasks of its workers may call actors and submit tasks. */
   readonly allowSubmit: boolean;
+  /** How many workers it admits. Default: any number. */
+  readonly uses?: number | undefined;
 }
 
 const PREFIX = "dasktoken1_";
@@ -77,7 +79,7 @@ export async function makeToken(options: TokenOptions): Promise<JoinToken> {
   const [id, keys, now] = [newJoinId("token"), await makeKeys(), Date.now()];
   const cert = await makeCertificate({
     subject: [["CN", id]],
-    uris: joinUris("token", id, options.allowSubmit),
+    uris: [...joinUris("token", id, options.allowSubmit), ...usesUris(options.uses)],
     usages: ["clientAuth"],
     validFrom: new Date(now - CLOCK_SKEW_MS),
     validTo: new Date(Math.min(now + options.ttlMs, certificate.validTo.getTime())),

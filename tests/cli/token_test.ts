@@ -108,6 +108,8 @@ Deno.test("dask token explains a loopback address, refuses bad flags, and overwr
   await Promise.all([
     fails(2, "workers can't connect to", ...token, "--address", "0.0.0.0"),
     fails(2, "--ttl must be at least 1s", ...token, "--ttl", "0s"),
+    fails(2, "--ttl 36500d lasts longer than the token issuer", ...token, "--ttl", "36500d"),
+    fails(2, "--uses must be", ...token, "--uses", "0"),
     fails(2, "give --config", "token", "--config", `${folder.path}/worker.yaml`),
     fails(1, "it exists, and is not a token", ...token, "--output", config),
     fails(1, "issuers are revoked", "token", "--config", folder.file("revoked.yaml", revoked)),

@@ -1,27 +1,13 @@
 // The scheduler's side of joining by token: certificates, what workers are told, and revocation.
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import {
-  CommAuthError,
-  Config,
-  ConfigError,
-  loadConfig,
-  Scheduler,
-  type SchedulerOptions,
-  type Security,
-  Worker,
-} from "../../mod.ts";
+import { Config, ConfigError, Scheduler, type SchedulerOptions, type Security, Worker } from "../../mod.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { openJournalFile } from "../../scheduler/journal/sqlite_store.ts";
-import type { JournalStore } from "../../scheduler/journal/store.ts";
-import { summarizeJournal } from "../../scheduler/journal_summary.ts";
-import { SchedulerServer } from "../../scheduler/scheduler_server.ts";
 import { decodeToken } from "../../security/join/token.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 import { FakeWorker } from "../support/peers/fake_worker.ts";
 import { dialAs, join, renew, revoke } from "../support/peers/token_holder.ts";
@@ -36,12 +22,6 @@ const OPTIONS = { host: "127.0.0.1", port: 0, security, validate: true, config: 
 
 function start(options: SchedulerOptions = {}): Promise<Scheduler> {
   return Scheduler.start({ ...OPTIONS, ...options });
-}
-
-/** Returns a configuration from one new file in `folder`. */
-function configIn(folder: Folder): Config {
-  const path = folder.file("scheduler.yaml", "distributed.comm.tls:\n  min-version: 1.3\n");
-  return loadConfig({ env: { DASK_ROOT_CONFIG: path } });
 }
 
 function secondsLeft({ tlsWorkerCert = "" }: Security): number {
@@ -199,69 +179,6 @@ Deno.test("An ordinary worker closes its connections with a worker that is revok
   await revoke(scheduler.address, security, "worker", revoked.id);
   await assertRejects(() => ofRevoked.read(), CommClosed);
   assertEquals(await call(ofOther, WORKER_OPERATIONS.echo, { data: 1 }), 1);
-});
-
-Deno.test("A revocation in the journal survives restarts, also after a shutdown of the cluster", async () => {
-  using _log = new LogWatch();
-  using folder = new Folder();
-  const journal = `${folder.path}/journal`;
-  const [revoked, other] = [await PKI.joined(), await PKI.joined()];
-  {
-    await using first = await start({ journal });
-    const { saved_in, unsaved } = await revoke(first.address, security, "worker", revoked.id);
-    assertEquals([saved_in, unsaved], [journal, null]);
-  }
-  {
-    await using second = await start({ journal });
-    await revoke(second.address, security, "token", OTHER_ID);
-    await using comm = await dialAs(second.address, security, "client");
-    await call(comm, SCHEDULER_OPERATIONS.terminate, {});
-    await second.finished;
-  }
-  assertEquals((await summarizeJournal(journal)).revoked, [OTHER_ID, revoked.id]);
-  await using third = await start({ journal });
-  assertEquals((await renew(third.address, other)).trust.revoked.toSorted(), [OTHER_ID, revoked.id]);
-  await assertRejects(() => renew(third.address, revoked), CommAuthError);
-});
-
-Deno.test("A revocation goes into the configuration file if the journal can't be written", async () => {
-  using _log = new LogWatch();
-  using folder = new Folder();
-  const config = configIn(folder);
-  const openJournal = async (path: string): Promise<JournalStore> => {
-    const store = await openJournalFile(path);
-    const commit = store.commit.bind(store);
-    store.commit = (rows) =>
-      rows.some(({ kind }) => kind === "revoked")
-        ? Promise.reject(new Error("The disk is full"))
-        : commit(rows);
-    return store;
-  };
-  await using stack = new AsyncDisposableStack();
-  const options = { ...OPTIONS, config, journal: `${folder.path}/journal` };
-  const { address } = stack.adopt(
-    await SchedulerServer.start(options, { openJournal }),
-    (own) => own.close(),
-  );
-  const { saved_in: path } = await revoke(address, security, "token", OTHER_ID);
-  assertEquals(path, `${folder.path}/scheduler.yaml`);
-  assertMatch(await Deno.readTextFile(`${folder.path}/scheduler.yaml`), new RegExp(OTHER_ID));
-});
-
-Deno.test("Concurrent revocations all reach the configuration file, unless an option overrides it", async () => {
-  using _log = new LogWatch();
-  using folder = new Folder();
-  const config = configIn(folder);
-  const ids = ["0", "1", "2", "3"].map((digit) => `token-${digit.repeat(12)}`);
-  {
-    await using first = await start({ config });
-    await Promise.all(ids.map((id) => revoke(first.address, security, "token", id)));
-  }
-  await using second = await start({ config });
-  assertEquals((await renew(second.address, await PKI.joined())).trust.revoked.toSorted(), ids);
-  await using overridden = await start({ config, security: { ...security, tlsRevoked: [] } });
-  const { unsaved } = await revoke(overridden.address, security, "token", OTHER_ID);
-  assertMatch(unsaved ?? "", /option "tlsRevoked" overrides/);
 });
 
 Deno.test("Scheduler offers no detached job to a joined worker whose token does not allow submitting", async () => {

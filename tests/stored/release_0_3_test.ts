@@ -48,6 +48,16 @@ Deno.test("a token of 0.3.0 admits a worker, unless its journal has the token's 
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 });
 
+Deno.test("a revocation in a journal of 0.3.0 outlasts that journal", async () => {
+  using folder = copiedRelease("0.3.0");
+  await (await startScheduler(folder.path)).close();
+  Deno.removeSync(`${folder.path}/scheduler.journal`);
+  await using scheduler = await startScheduler(folder.path);
+  const token = decodeToken(Deno.readFileSync(`${folder.path}/revoked-token`));
+  const join = encodeToken({ ...token, address: scheduler.address });
+  await assertRejects(() => Worker.start(undefined, { nthreads: 1, join }), Error, "withdrawn");
+});
+
 Deno.test("tasks load their results from a cache of 0.3.0", async () => {
   using folder = copiedRelease("0.3.0");
   await using client = await Client.connect();

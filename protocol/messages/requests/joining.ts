@@ -72,10 +72,40 @@ export interface Revoked {
   readonly id: string;
   /** Names of the registered workers that it has ended. */
   readonly workers: readonly string[];
-  /** The journal or configuration file that has the revocation; null if none has. */
-  readonly saved_in: string | null;
+  /** The scheduler's files that have the revocation. */
+  readonly saved_in: readonly string[];
   /** Why the revocation would not survive a restart; null if it would. */
   readonly unsaved: string | null;
+}
+
+/** A token in a {@linkcode TokenList}. */
+export interface ListedToken {
+  /** `token-T`. */
+  readonly id: string;
+  /** Whether it admits workers. `unknown`: the scheduler has seen only its workers. */
+  readonly state: "valid" | "expired" | "used up" | "revoked" | "unknown";
+  /** When it expires, as an ISO date; null if that is unknown. */
+  readonly expires: string | null;
+  /** How many workers it admits in all; null without a limit. */
+  readonly uses: number | null;
+  /** How many more it admits; null without a limit. */
+  readonly uses_left: number | null;
+  /** Whether the tasks of its workers may submit. */
+  readonly allow_submit: boolean;
+  /** Its registered workers. */
+  readonly workers: readonly { readonly id: string; readonly name: string }[];
+}
+
+/** The reply to `list_tokens`. */
+export interface TokenList {
+  /** The tokens that have not expired, or have registered workers. */
+  readonly tokens: readonly ListedToken[];
+  /** All revoked ids and certificates. Those of `dask revoke` have an ISO date, and the name of who asked. */
+  readonly revoked: readonly {
+    readonly id: string;
+    readonly at: string | null;
+    readonly by: string | null;
+  }[];
 }
 
 /**
@@ -115,9 +145,15 @@ function isJoined(value: unknown): value is Joined {
   return isRecord(value) && isJoinedCertificates(value["certificates"]) && isClusterTrust(value["trust"]);
 }
 
+function isTokenList(value: unknown): value is TokenList {
+  const hasId = (one: unknown): one is Record<string, unknown> => isRecord(one) && isString(one["id"]);
+  const isToken = (one: unknown): one is unknown => hasId(one) && listOf(hasId)(one["workers"]);
+  return isRecord(value) && listOf(isToken)(value["tokens"]) && listOf(hasId)(value["revoked"]);
+}
+
 function isRevoked(value: unknown): value is Revoked {
   return isRecord(value) && isName(value["id"]) && isStrings(value["workers"]) &&
-    isStringOrNull(value["saved_in"]) &&
+    isStrings(value["saved_in"]) &&
     isStringOrNull(value["unsaved"]);
 }
 
@@ -168,6 +204,12 @@ export const JOIN_OPERATIONS = named({
     answer: "question",
     request: () => ({ op: "get_trust" as const }),
     reply: expecting("CAs, revocations and rules", isClusterTrust),
+  },
+  "list_tokens": {
+    access: ADMINISTER,
+    answer: "question",
+    request: () => ({ op: "list_tokens" as const }),
+    reply: expecting("tokens and revocations", isTokenList),
   },
   "revoke": {
     access: ADMINISTER,

@@ -78,7 +78,7 @@ const CERTIFICATE_REQUEST = [
   },
   kind(same(JOINED), [null, { ...JOINED, trust: null }, { ...JOINED, certificates: { worker: "PEM" } }]),
 ] as const;
-const REVOKED = { id: "token-1", workers: ["a"], saved_in: "journal", unsaved: null };
+const REVOKED = { id: "token-1", workers: ["a"], saved_in: ["journal"], unsaved: null };
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
@@ -517,9 +517,13 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     {},
     kind(same({ revoked: [] }, { revoked: ["1f"], roots: ["PEM"] }), [null, { revoked: [], roots: "PEM" }]),
   ],
+  list_tokens: [
+    {},
+    kind(same({ tokens: [], revoked: [{ id: "1f" }] }), [null, { tokens: [{}], revoked: [] }]),
+  ],
   revoke: [
     { kind: kind(same("worker", "token"), [ABSENT, "issuer"]), name: NAME },
-    kind(same(REVOKED, { ...REVOKED, saved_in: null, unsaved: "why" }), [null, { ...REVOKED, workers: 1 }]),
+    kind(same(REVOKED, { ...REVOKED, saved_in: [], unsaved: "why" }), [null, { ...REVOKED, workers: 1 }]),
   ],
 
   submit_job: [{ ...JOB_LAUNCH, submission: NAME, name: NAME }, kind(same("0123abcd"), [null, 1])],

@@ -26,6 +26,8 @@ export interface JoinedPeer {
   readonly issuer: string;
   /** Whether the token lets tasks call actors and submit tasks. */
   readonly allowSubmit: boolean;
+  /** How many workers a token admits; undefined if it has no limit, and for a worker. */
+  readonly uses?: number | undefined;
   /**
    * Until when the worker has a certificate below the cluster's CA, as 0.3 signed them: this one or an
    * earlier one. Seconds since the epoch.

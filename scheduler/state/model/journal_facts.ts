@@ -316,7 +316,7 @@ export interface FactKinds {
     id: [role: "worker" | "nanny", runtime: "deno" | "python", name: string],
     value: { plugin: Uint8Array; order: number },
   ];
-  /** The id of a joined worker or of a token that an administrator has revoked. */
+  /** The id of a joined worker or of a token that was revoked under 0.3. Later ones have another file. */
   "revoked": [id: [id: string], value: Marker];
   /**
    * When the last certificate that 0.3 signed for a joined worker expires, in seconds since the epoch, by the

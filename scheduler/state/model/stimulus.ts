@@ -376,7 +376,7 @@ export interface FactChanged {
   /** Operation name. */
   readonly op: "fact-changed";
   /** The change for the journal. */
-  readonly change: FactChange<"plugin" | "revoked" | "below-ca">;
+  readonly change: FactChange<"plugin" | "below-ca">;
 }
 
 /** Asks for the changes of a last commit, even while one is in progress. Must be the last stimulus. */

@@ -136,7 +136,6 @@ async function sendRawRequests(client: Client, security: Security): Promise<void
     token: `${id}/read`,
     timeout: null,
   });
-  await pool.call(address, SCHEDULER_OPERATIONS.revoke, { kind: "token", name: "token-0123456789ab" });
   await pool.call(address, event_set, { name: canonicalKey(["tuple", 1]) as Key });
 }
 

@@ -5,7 +5,7 @@ import type { Authorization } from "../../../security/authorization.ts";
 import { makeRequest } from "../../../security/join/certificate_request.ts";
 import { type IssuerPairs, makeIssuers } from "../../../security/join/issuers.ts";
 import { signRequest } from "../../../security/join/sign_request.ts";
-import { decodeToken, encodeToken, makeToken } from "../../../security/join/token.ts";
+import { decodeToken, encodeToken, makeToken, type TokenOptions } from "../../../security/join/token.ts";
 import { loadTlsContext } from "../../../security/live/tls_context.ts";
 import { CertificateAuthority, type Pair } from "../../../security/material/certificate_authority.ts";
 import type { Security } from "../../../security/security.ts";
@@ -66,11 +66,22 @@ export class JoinPki {
   }
 
   /** Returns the text of a token for the scheduler at `address`. A negative `ttlMs` gives an expired one. */
-  async token(address: string, { ttlMs = 3_600_000, allowSubmit = false } = {}): Promise<string> {
+  async token(
+    address: string,
+    terms: Partial<Pick<TokenOptions, "ttlMs" | "allowSubmit" | "uses">> = {},
+  ): Promise<string> {
     const scheduler = parseCertificate(this.security.tlsSchedulerCert ?? "");
     const issuer = this.issuers.token;
     return encodeToken(
-      await makeToken({ issuer, address, scheduler, ca: this.authority.cert, ttlMs, allowSubmit }),
+      await makeToken({
+        issuer,
+        address,
+        scheduler,
+        ca: this.authority.cert,
+        ttlMs: 3_600_000,
+        allowSubmit: false,
+        ...terms,
+      }),
     );
   }
 
