@@ -75,7 +75,7 @@ export async function finishPendingWork(
   );
 }
 
-/** Returns an error message for a write that has failed or was cut off. */
+/** Returns an error message for pending work that has failed, or a write that was cut off. */
 export function lostWriteText(lost: string): string {
-  return `A write that nobody awaited is lost: ${lost}\nAwait all writes in the function that starts them`;
+  return `Work that nobody awaited is lost: ${lost}\nAwait it in the function that starts it`;
 }

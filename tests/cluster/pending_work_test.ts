@@ -3,18 +3,25 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
-import { DistributedError, fireAndForget, LocalCluster, remoteModule, workerClient } from "../../mod.ts";
+import {
+  currentTask,
+  DistributedError,
+  fireAndForget,
+  LocalCluster,
+  remoteModule,
+  workerClient,
+} from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import * as fixture from "../support/fixtures/leftover_writes.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
 
 const { CLIENTS, ROWS, WRITES } = fixture;
-const { leaveWrite, leaveIdle } = remoteModule<typeof fixture>(
+const { leaveWrite, leaveIdle, leaveReads } = remoteModule<typeof fixture>(
   import.meta.resolve("../support/fixtures/leftover_writes.ts"),
 );
 
-/** A file, and servers that append to it and answer 50 ms later. A PUT request is never answered. */
+/** A file, and servers that append to it and answer 50 ms later. A PUT request, or one for `/slow`, is never answered. */
 async function startTarget() {
   const stack = new AsyncDisposableStack();
   const folder = stack.adopt(Deno.makeTempDirSync(), (path) => Deno.remove(path, { recursive: true }));
@@ -23,7 +30,8 @@ async function startTarget() {
   const append = (text: string) => pause().then(() => Deno.writeTextFileSync(path, text, { append: true }));
   const stopped = Promise.withResolvers<Response>();
   const web = stack.use(Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {
-    if (request.method === "PUT") return await stopped.promise.then(() => new Response());
+    const isSlow = request.method === "PUT" || request.url.endsWith("/slow");
+    if (isSlow) return await stopped.promise.then(() => new Response());
     if (request.method === "POST") return await append(await request.text()).then(() => new Response("ok"));
     return new Response(ReadableStream.from(async function* () {
       for (const character of ROWS) yield await pause().then(() => new TextEncoder().encode(character));
@@ -102,6 +110,28 @@ for (const executor of ["threads", "processes"] as const) {
       );
     });
 
+    await t.step("and for any other uncaught error of pending work", async () => {
+      const client = await cluster.connect();
+      const save = (url: string) =>
+        ["1"].forEach(async (body) => {
+          throw new Error(`refused: ${await (await fetch(url, { method: "POST", body })).text()}`);
+        });
+      await client.submit(save, place.target.url).result();
+      await assertLost(client.close(), /function "save" in task "save-.*" failed: refused: ok/);
+      place.take();
+    });
+
+    await t.step("but not for that of an attempt that has failed", async () => {
+      const client = await cluster.connect();
+      const save = (path: string) => {
+        if (currentTask().attempt > 1) return;
+        setTimeout(() => Deno.writeTextFile(`${path}/no/folder`, ""), 50);
+        throw new Error("first attempt");
+      };
+      await client.with({ retries: 1 }).submit(save, place.target.path).result();
+      await client.close();
+    });
+
     await t.step("and for an actor's, also after it was disposed of", async () => {
       const client = await cluster.connect();
       {
@@ -152,6 +182,8 @@ Deno.test("Client.close gives up pending work after a limit, and rejects only fo
   await using place = await startTarget();
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1 }); // must not reject
   const [writer, poller] = [await cluster.connectClient(), await cluster.connectClient()];
+  const reader = await cluster.connectClient();
+  await reader.submit(leaveReads, `${place.target.url}slow`).result();
   await writer.submit(upload, place.target.url).result();
   await poller.submit(function poll() {
     setTimeout(poll, 100);
@@ -160,6 +192,7 @@ Deno.test("Client.close gives up pending work after a limit, and rejects only fo
   await Promise.all([
     assertLost(writer.close(), /fetch of function "upload" in task "upload-.*" had not finished/),
     poller.close(),
+    reader.close(),
   ]);
   assert(log.lines.some((line) => /Closing waits for .*a timer of function "poll"/.test(line)));
 });

@@ -174,7 +174,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const throwerOf = trackTimerErrors(loop.tasks.origin, (timer, callback) => work.addTimer(timer, callback));
   watchIo(work);
   keepContextOfTimeouts();
-  // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
+  // An uncaught error from a timer or promise of a finished task is reported, but affects neither the
   // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
   // standalone program would exit here. User listeners for these events are ignored, as an earlier task may
   // have left them.

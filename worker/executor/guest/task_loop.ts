@@ -604,7 +604,7 @@ export class TaskLoop<Large> {
     this.#spans?.end(run, error);
     Atomics.store(this.#slots.states, run.slot, SlotState.finished);
     run.end();
-    this.#parts.work.noteEnded(run);
+    this.#parts.work.noteEnded(run, error !== undefined);
     // An actor's reply is not held: leftover code could block the thread, and the call can't be repeated.
     this.#mayHaveMicrotasks ||= run.fn?.onlyReads !== true && !this.#settings.keepsState;
     this.tasks.current = undefined;

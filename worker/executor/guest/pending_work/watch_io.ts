@@ -10,6 +10,8 @@ import type { StateOf, WorkTracker } from "./work_tracker.ts";
 
 /** Matches the names of the file functions that change nothing. */
 const READS = /^(?:read|[fl]?stat|real[Pp]ath|access|exists|opendir|glob|seek)/;
+/** Matches the HTTP methods that change nothing. */
+const SAFE_METHODS = /^(?:GET|HEAD|OPTIONS)$/i;
 /**
  * Milliseconds for which a connection counts as busy after a write that its peer has not answered. A database
  * client sends its next statement only after that answer, but other protocols never answer.
@@ -46,6 +48,10 @@ function kindOf(fileMethod: string): WorkKind {
   return READS.test(fileMethod) ? "read" : "write";
 }
 
+function kindOfRequest(method: unknown = "GET"): WorkKind {
+  return typeof method === "string" && SAFE_METHODS.test(method) ? "read" : "write";
+}
+
 /** The wrappers of one thread. */
 class IoWatcher {
   readonly #tracker: WorkTracker;
@@ -70,7 +76,10 @@ class IoWatcher {
   }
 
   watchWeb(): void {
-    this.#watch(globalThis, "fetch", "fetch", "write");
+    wrap(globalThis, "fetch", (call, _, args) => {
+      const [input, init] = args as (Pick<RequestInit, "method"> | undefined)[];
+      return this.#track("fetch", kindOfRequest(init?.method ?? input?.method), call);
+    });
     for (const key of ["arrayBuffer", "blob", "bytes", "formData", "json", "text"]) {
       this.#watch(Response.prototype, key, `Response.${key}`, "read");
     }
@@ -133,7 +142,7 @@ class IoWatcher {
       const request = requestOf(message);
       this.#tracker.add(
         "an HTTP request",
-        () => request.destroyed || answered.has(request) ? "done" : "write",
+        () => request.destroyed || answered.has(request) ? "done" : kindOfRequest(request.method),
       );
     });
   }

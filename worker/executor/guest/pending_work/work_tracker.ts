@@ -71,6 +71,10 @@ export class WorkTracker {
   readonly #reported = new Map<ProgramId, PendingWork>();
   /** Tasks that were cancelled or timed out. Nobody wants their work. */
   readonly #stopped = new WeakSet<TaskRun>();
+  /** Tasks that have ended with an error. That error stands for the later ones of their work. */
+  readonly #failed = new WeakSet<TaskRun>();
+  /** Tasks that have left work for which closing waits. */
+  readonly #waitedFor = new WeakSet<TaskRun>();
   /** The names of the writes that have failed, by their errors. */
   readonly #failures = new WeakMap<object, string>();
   #isPolling = false;
@@ -134,17 +138,22 @@ export class WorkTracker {
   }
 
   /** Records that a task has ended. */
-  noteEnded(run: TaskRun): void { // hot: per task
+  noteEnded(run: TaskRun, hasFailed: boolean): void { // hot: per task
+    if (hasFailed) this.#failed.add(run);
     if (this.#ofRunning.size === 0) return;
     for (const operation of this.#ofRunning.get(run)?.operations ?? []) this.#unchecked.push(operation);
     this.#ofRunning.delete(run);
     this.flush();
   }
 
-  /** Reports a lost write, if `error` is that of a write which the ended task `run` has left unhandled. */
+  /**
+   * Reports lost work, if the ended task `run` has left the error of a write unhandled, or any error after it
+   * left work pending: libraries replace the errors of their writes, and synchronous writes are not tracked.
+   */
   noteUncaught(run: TaskRun, error: unknown): void {
-    const name = this.#failures.get(error as object);
-    if (name === undefined || this.#stopped.has(run) || run.program.id === NO_PROGRAM) return;
+    if (this.#stopped.has(run) || this.#failed.has(run) || run.program.id === NO_PROGRAM) return;
+    const name = this.#failures.get(error as object) ?? (this.#waitedFor.has(run) ? "the work" : undefined);
+    if (name === undefined) return;
     const { id: program } = run.program;
     const lost = `${describe({ name, run })} failed: ${shortened(messageOf(error), DESCRIPTION_MAX / 2)}`;
     this.#post({ op: "pending-work", program, pending: this.#reported.get(program) ?? null, lost });
@@ -174,10 +183,10 @@ export class WorkTracker {
       const kind = operation.stateOf();
       if (kind === "done") continue;
       this.#leftover.push(operation);
+      if (kind === "later") continue;
+      this.#waitedFor.add(operation.run);
       const { id } = operation.run.program;
-      if (kind !== "later" && outranks(kind, found.get(id))) {
-        found.set(id, { kind, description: describe(operation) });
-      }
+      if (outranks(kind, found.get(id))) found.set(id, { kind, description: describe(operation) });
     }
     return found;
   }
