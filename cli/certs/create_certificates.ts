@@ -15,7 +15,7 @@ import {
 } from "../../security/material/certificate_authority.ts";
 import { type ClientAccess, grantText } from "../../protocol/messages/types/access_grant.ts";
 import { ACCESS_LEVELS, levelIn, withLevel } from "../../security/access_level.ts";
-import { workerRoot } from "../../security/material/issuer_roots.ts";
+import { workerRoot } from "../../security/issuer_roots.ts";
 import { type Certificate, parseCertificate } from "../../security/x509/certificate.ts";
 import type { IssuerPairs } from "../../security/join/issuers.ts";
 import {

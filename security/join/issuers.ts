@@ -7,7 +7,7 @@
 import { newJoinId } from "../join_ids.ts";
 import { CLOCK_SKEW_MS, type Pair } from "../material/certificate_authority.ts";
 import { SecurityError } from "../material/errors.ts";
-import { issuerRoot } from "../material/issuer_roots.ts";
+import { issuerRoot } from "../issuer_roots.ts";
 import { certificatesOf, sourceOf } from "../material/pem.ts";
 import { keyPem, makeKeys } from "../x509/issue_certificate.ts";
 

@@ -62,7 +62,7 @@ export async function loadIssuers(
     );
     return undefined;
   }
-  const { workerRoot } = await import("../material/issuer_roots.ts");
+  const { workerRoot } = await import("../issuer_roots.ts");
   return {
     id: worker.id,
     worker: await workerRoot({ cert: certificatePem(worker.certificate), key }),

@@ -1,11 +1,11 @@
 /** Creates the self-signed certificates of the issuers for joining. */
 
-import { idIn, joinUris } from "../join_ids.ts";
-import type { Certificate } from "../x509/certificate.ts";
-import { makeCertificate } from "../x509/issue_certificate.ts";
-import { isSignedBy } from "../x509/signatures.ts";
-import { loadSigner, type Pair } from "./certificate_authority.ts";
-import { SecurityError } from "./errors.ts";
+import { idIn, joinUris } from "./join_ids.ts";
+import type { Certificate } from "./x509/certificate.ts";
+import { makeCertificate } from "./x509/issue_certificate.ts";
+import { isSignedBy } from "./x509/signatures.ts";
+import { loadSigner, type Pair } from "./material/certificate_authority.ts";
+import { SecurityError } from "./material/errors.ts";
 
 /** Returns the certificate of an issuer, PEM. */
 export function issuerRoot(
