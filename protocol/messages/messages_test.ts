@@ -123,7 +123,19 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "unsubscribe-topic": { topic: NAME, number: NUMBERED },
 };
 
+const TRUST_CHANGED = {
+  trust: kind(same({ revoked: [] }, { revoked: ["1f"], rules: [{}], crls: [ARGS], ca: "PEM", roots: [] }), [
+    ABSENT,
+    { revoked: [1] },
+    { revoked: [], ca: ["PEM"] },
+    { revoked: [], crls: ["PEM"] },
+    { revoked: [], roots: "PEM" },
+    { revoked: [], rules: null },
+  ]),
+};
+
 const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
+  "trust-changed": TRUST_CHANGED,
   "heard": { number: NUMBER },
   "durable": { number: NUMBER, failure: kind(same("The disk is full", ABSENT), [1]) },
   "key-in-memory": {
@@ -239,15 +251,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "close": { reason: TEXT },
   "register-functions": { functions: BODIES },
   "free-functions": { functions: KEYS },
-  "trust-changed": {
-    trust: kind(same({ revoked: [] }, { revoked: ["1f"], rules: [{}], crls: [ARGS], ca: "PEM" }), [
-      ABSENT,
-      { revoked: [1] },
-      { revoked: [], ca: ["PEM"] },
-      { revoked: [], crls: ["PEM"] },
-      { revoked: [], rules: null },
-    ]),
-  },
+  "trust-changed": TRUST_CHANGED,
   "open-tunnel": { secret: NAME },
   "permits-granted": { key: KEY, run: NAME, granted: COUNT },
   "tell-console": { wanted: kind(same(true, false), [ABSENT, 1, "true"]) },

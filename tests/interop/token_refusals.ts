@@ -20,6 +20,7 @@ Deno.test("Python's worker refuses a token, a joined worker and its tasks, and d
     port: 0,
     security,
     config: new Config(),
+    journal: `${folder.path}/journal`,
   });
   const files = {
     "ca-file": security.tlsCaFile,
