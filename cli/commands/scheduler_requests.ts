@@ -1,4 +1,4 @@
-/** Sends the requests of the commands `job`, `tokens` and `revoke`, and words their errors for the terminal. */
+/** Sends the requests of `dask job`, `tokens` and `revoke`, and words their errors for the terminal. */
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommTimeoutError } from "../../comm/core/errors.ts";

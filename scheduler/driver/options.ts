@@ -36,7 +36,7 @@ import { PLACE } from "../../protocol/messages/types/name_validators.ts";
 import { PLUGIN } from "../../runtime/plugins/plugin_set.ts";
 import type { SchedulerPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
-import { ledgerPaths } from "../../security/join/ledger.ts";
+import { ledgerPaths } from "./ledger_paths.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
 import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
 import { defaultTaskMemory, valuesThatFit } from "./memory_limits.ts";
@@ -76,7 +76,7 @@ export interface SchedulerOptions extends HttpOptions {
    * `distributed.comm.default-scheme` explicitly asks for plain text.
    */
   host?: string;
-  /** Port to listen on, 0 for any. Default: that of `scheduler-address` in a configuration file, else 8786. */
+  /** Port to listen on, 0 for any. Default: that of `scheduler-address` in a settings file, else 8786. */
   port?: number;
   /**
    * Scheme of the address. Default: `"tls"` if there are certificates, else

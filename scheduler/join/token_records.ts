@@ -4,13 +4,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import {
-  addToLedger,
-  keyOf,
-  type LedgerEntry,
-  readLedger,
-  type TokenEntry,
-} from "../../security/join/ledger.ts";
+import { addToLedger, keyOf, type LedgerEntry, readLedger, type TokenEntry } from "./ledger.ts";
 import { tokenIdOf } from "../../security/join_ids.ts";
 
 const logger = getLogger("distributed.scheduler");

@@ -1,4 +1,4 @@
-// `dask revoke` and `dask tokens` against a scheduler process with the files of `dask certs` and `dask token`.
+// `dask revoke` and `dask tokens` against a scheduler with the files of `dask certs` and `dask token`.
 import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { CommAuthError } from "../../mod.ts";
 import { decodeToken } from "../../security/join/token.ts";

@@ -53,7 +53,7 @@ export class IdentityFile implements Disposable {
   }
 
   /**
-   * Returns the stored identity from `issuer`, or else the one that was used last; undefined if there is none.
+   * Returns the stored identity from `issuer`, or else the one used last; undefined if there is none.
    *
    * @throws {SecurityError} If the file is damaged or can't be read. The error does not quote the file.
    */

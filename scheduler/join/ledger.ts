@@ -4,15 +4,13 @@
  * scheduler can write to the same file.
  */
 
-import { dirname, resolve } from "node:path";
+import { dirname } from "node:path";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
 import { isRecord, isString } from "../../protocol/messages/types/field_validators.ts";
-import { Config } from "../../runtime/config/config.ts";
-import { filesOf } from "../../runtime/config/load.ts";
-import { joinIdKind } from "../join_ids.ts";
-import { SecurityError } from "../material/errors.ts";
+import { joinIdKind } from "../../security/join_ids.ts";
+import { SecurityError } from "../../security/material/errors.ts";
 
 /** A token that was made. `expires` is an ISO date, and `uses` is null if there is no limit. */
 export interface TokenEntry {
@@ -33,19 +31,6 @@ export type LedgerEntry =
 /** Returns a text that is equal for two entries about the same event. */
 export function keyOf({ kind, id }: LedgerEntry): string {
   return `${kind} ${id}`;
-}
-
-/**
- * Returns the paths of a scheduler's copies: beside each configuration file with TLS settings, and beside its
- * journal. It needs both, because a configuration may be read-only, and a journal's folder may be emptied.
- */
-export function ledgerPaths(config: Config, journal?: string): string[] {
-  const files = filesOf(config);
-  const withTls = config.layers.filter((layer) =>
-    files.includes(layer.source) && new Config([layer]).isGiven("distributed.comm.tls")
-  );
-  const neighbours = [...withTls.map(({ source }) => source), ...journal === undefined ? [] : [journal]];
-  return [...new Set(neighbours.map((file) => resolve(dirname(file), "dask-tokens.jsonl")))];
 }
 
 /**
