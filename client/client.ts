@@ -1028,8 +1028,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Subscribes to the `console` output of all clients' tasks from now on. The output also appears in the
-   * workers' logs. Leaving the loop ends the subscription.
+   * Subscribes to the `console` output of tasks from now on: those of your certificate's jobs, or all for an
+   * administrator. The output also appears in the workers' logs. Leaving the loop ends the subscription.
    *
    * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
    * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if the loop reads too slowly.

@@ -96,7 +96,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     timeout: options.timeout ?? Infinity,
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
-    ...program !== undefined && { name: taskClientName(program) },
+    ...program !== undefined && { name: taskClientName(program), programTicket: program },
     task,
     hasHeartbeatThread: false,
     // This applies only with a journal. The worker limits the wait: it stops its tasks when it gives up.

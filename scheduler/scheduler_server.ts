@@ -83,6 +83,8 @@ import type { JournalStore } from "./journal/store.ts";
 import { type Fact, StoredFacts } from "./state/model/journal_facts.ts";
 import type { SchedulerView } from "./state/views/scheduler_view.ts";
 import { DebuggingRequests } from "./handlers/debugging_requests.ts";
+import { ProgramTickets } from "./streams/program_tickets.ts";
+import { RouteGuard } from "../comm/http/route_guard.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -136,6 +138,8 @@ export class SchedulerServer {
   readonly #plugins: SchedulerPlugins;
   readonly #fanOutRequests: FanOutRequests;
   readonly #jobAccess: JobAccess;
+  readonly #tickets: ProgramTickets | undefined;
+  readonly #routeGuard: RouteGuard;
   readonly #joining: Joining;
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
@@ -170,8 +174,11 @@ export class SchedulerServer {
     this.#started = clock.time();
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
+    const tickets = this.#tickets = commOptions.context && new ProgramTickets(facts);
+    this.#routeGuard = new RouteGuard("scheduler", settings.blockedHandlers, commOptions.context);
     const machine = makeState({
       ...settings.state,
+      ...tickets && { ticketOf: tickets.ticketOf },
       encodeError: (error) => encodeError(error, withoutFrames),
     });
     this.#state = machine.view;
@@ -257,6 +264,7 @@ export class SchedulerServer {
     const streams = new Streams({
       ...shared,
       machines: this.#machines,
+      tickets,
       backlogs: new SendQueueLimits(settings.limits),
       platform,
       commOptions,
@@ -300,7 +308,8 @@ export class SchedulerServer {
           ? []
           : this.#machines.outerHosts(this.#listener.listenAddress, this.address),
       links: () => this.links(),
-      dashboard: async (target, tls, signal) => (await this.#startDashboard()).operation(target, tls, signal),
+      dashboard: async (target, peer, signal) =>
+        (await this.#startDashboard()).operation(target, peer, signal),
       onRestart: () => this.#plugins.onRestart(),
       closeSoon: () => this.#closeSoon(),
     });
@@ -389,13 +398,15 @@ export class SchedulerServer {
     const how = facts.length === 0 ? "Starting empty, with the new" : "Continuing from the";
     logger.info(`${how} journal ${resolve(writer.name)}`);
     try {
-      this.#driver.openJournal(this.id, facts);
+      // The state machine needs no key, and its stimuli may be recorded.
+      this.#driver.openJournal(this.id, facts.filter(({ kind }) => kind !== "ticket-key"));
     } catch (cause) {
       throw journalInconsistent(writer.name, cause);
     }
     this.#cancelUntrustedJobs();
     this.#joining.belowCa?.save();
-    const refusal = await this.#driver.committed();
+    const refusal = await this.#driver.committed() ??
+      (this.#tickets && await writer.commit([this.#tickets.fact]));
     if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);
     this.#isStateSound = true;
   }
@@ -462,6 +473,7 @@ export class SchedulerServer {
     const linkOf = linksFrom(config);
     this.#http = await HttpServices.start(options, {
       commOptions,
+      guard: this.#routeGuard,
       config,
       routes,
       place: [host, 8787],
@@ -483,7 +495,7 @@ export class SchedulerServer {
         explainFailure: (key, tls, signal) => this.#debugging.explainFailure(key, tls, signal),
         refusals: () => this.#credentials.refusals?.latest ?? [],
         whyNotReady: () => this.#whyNotReady(),
-      })
+      }, this.#routeGuard)
     );
   }
 

@@ -9,20 +9,23 @@ import { connectionLimits } from "../comm/core/limits/limits.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { getLogger, recentLines } from "../runtime/config/logging.ts";
 import { EXPOSITION, exposition } from "../comm/http/prometheus_format.ts";
-import { htmlPage, STYLE_ROUTE, table } from "../comm/http/html.ts";
-import { json, type RoutedRequest, type Routes, text } from "../comm/http/listener.ts";
-import { healthRoutes, HttpServices } from "../comm/http/services.ts";
+import { htmlPage, styleSheet, table } from "../comm/http/html.ts";
+import { json, type RoutedRequest, type Routes, routesOf, text } from "../comm/http/listener.ts";
+import { healthAnswers, HttpServices } from "../comm/http/services.ts";
 import { metricsNamespace } from "../comm/http/prometheus_prefix.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import { systemClock } from "../internal/async/clock.ts";
 import { markup } from "../internal/html_template_tags.ts";
 import { bytesText } from "../internal/units.ts";
-import type { ClientAccess } from "../protocol/messages/types/access_grant.ts";
+import { RouteGuard } from "../comm/http/route_guard.ts";
+import { WORKER_ROUTES } from "../protocol/messages/requests/http_routes.ts";
+import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import { identityOf, type ServedWorker } from "./operations.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { type MeasuredWorker, workerMetrics } from "./monitoring/prometheus.ts";
+import { blockedHandlers } from "../comm/core/settings.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -61,7 +64,9 @@ export class WorkerHttp implements AsyncDisposable {
     await using stack = new AsyncDisposableStack();
     const ticks = stack.use(new Ticks(systemClock));
     const routes = workerRoutes(worker, ticks, credentials.own, metricsNamespace(config));
-    const sides = await HttpServices.start(options, { commOptions, config, routes, place: ["", 0] });
+    const blocked = blockedHandlers(config, "distributed.worker.blocked-handlers");
+    const guard = new RouteGuard("worker", blocked, commOptions.context);
+    const sides = await HttpServices.start(options, { commOptions, guard, config, routes, place: ["", 0] });
     stack.move();
     return new WorkerHttp(sides, ticks);
   }
@@ -98,42 +103,36 @@ function workerRoutes(
     const found = worker();
     return found === undefined ? "looking for the scheduler" : found.whyNotReady;
   };
-  const status = ({ access }: RoutedRequest) => statusPage(worker(), whyNotReady(), access);
-  return {
-    ...healthRoutes(whyNotReady),
-    ...STYLE_ROUTE,
-    "/": { access: "observe", answer: status },
-    "/status": { access: "observe", answer: status },
-    "/metrics": {
-      access: "observe",
-      answer: () => {
-        const found = worker();
-        const metrics = workerMetrics(found, ticks, credentials.facts());
-        return new Response(exposition(metrics, namespace), { headers: { "content-type": EXPOSITION } });
-      },
+  const status = ({ may }: RoutedRequest) =>
+    statusPage(worker(), whyNotReady(), may(WORKER_OPERATIONS.get_logs));
+  return routesOf(WORKER_ROUTES, {
+    ...healthAnswers(whyNotReady),
+    "/info.css": styleSheet,
+    "/": status,
+    "/status": status,
+    "/metrics": () => {
+      const metrics = workerMetrics(worker(), ticks, credentials.facts());
+      return new Response(exposition(metrics, namespace), { headers: { "content-type": EXPOSITION } });
     },
-    "/json/identity.json": {
-      access: "observe",
-      answer: () => {
-        const found = worker();
-        return found === undefined ? text(503, "looking for the scheduler") : json(identityOf(found));
-      },
+    "/json/identity.json": () => {
+      const found = worker();
+      return found === undefined ? text(503, "looking for the scheduler") : json(identityOf(found));
     },
-  };
+  });
 }
 
-/** Renders the status page. Only administrators see the log, which can contain arguments and results. */
+/** Renders the status page. The log can contain arguments and results. */
 function statusPage(
   worker: HttpWorkerView | undefined,
   whyNotReady: string | undefined,
-  access: ClientAccess,
+  showsLog: boolean,
 ): Response {
   const state = whyNotReady === undefined ? "running" : `not ready: ${whyNotReady}`;
   if (worker === undefined) return htmlPage("Dask worker", "", markup`<p>The worker is ${state}.</p>`, 503);
   const { nthreads, memoryLimit, schedulerAddress, numbers: { state: machine, store, usage } } = worker;
   const limit = memoryLimit === null ? "" : ` of ${bytesText(memoryLimit)}`;
   const lines = recentLines("distributed.worker", LOG_LINES).map(([, line]) => line);
-  const log = access === "administer" ? markup`<h2>Log</h2>\n<pre>${lines.join("\n")}</pre>` : "";
+  const log = showsLog ? markup`<h2>Log</h2>\n<pre>${lines.join("\n")}</pre>` : "";
   return htmlPage(
     `Dask worker ${worker.name}`,
     "",

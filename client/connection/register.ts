@@ -42,6 +42,8 @@ export interface Registration {
   readonly client: ClientId;
   /** Key of the task that opened the client, if any. */
   readonly task?: Key | undefined;
+  /** The ticket that came with that task, with which the client joins its program. */
+  readonly programTicket?: string | undefined;
   /** Milliseconds for which the client tries to reconnect if the connection breaks. */
   readonly reconnectMs: number;
   /** In a first registration: replaces `reconnectMs` if the scheduler has a journal. */
@@ -83,7 +85,10 @@ export interface FirstConnection extends RegisteredConnection {
  */
 export function firstAttempt(
   search: Pick<SchedulerSearch, "reach" | "signal">,
-  { name, ...who }: Pick<Registration, "name" | "task" | "reconnectMs" | "journalReconnectMs">,
+  { name, ...who }: Pick<
+    Registration,
+    "name" | "task" | "programTicket" | "reconnectMs" | "journalReconnectMs"
+  >,
   { clock, ids }: { readonly clock: Pick<Clock, "now">; readonly ids: Ids },
 ): { readonly start: () => Promise<FirstConnection>; readonly hasReached: () => boolean } {
   let hasReached = false;
@@ -112,7 +117,7 @@ export function firstAttempt(
  */
 export async function register(
   comm: Comm,
-  { name, client, task, reconnectMs, journalReconnectMs, ticket }: Registration,
+  { name, client, task, programTicket, reconnectMs, journalReconnectMs, ticket }: Registration,
   signal: AbortSignal | undefined,
 ): Promise<RegisteredConnection> {
   const refused = (why: string, options?: ErrorOptions) =>
@@ -127,6 +132,7 @@ export async function register(
     ...isOurs && journalReconnectMs !== undefined && { journal_reconnect: journalReconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
     ...isOurs && task !== undefined && { task },
+    ...isOurs && programTicket !== undefined && programTicket !== "" && { ticket: programTicket },
     ...isOurs && jobName !== undefined && { job_name: jobName },
   };
   try {

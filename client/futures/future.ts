@@ -317,8 +317,8 @@ export class Future<out T> implements Disposable {
    * Resolves when the scheduler has confirmed the cancellation; the Futures of dependent tasks are then
    * cancelled too.
    *
-   * @param options `force` cancels the task for all clients; `reason` is shown to the clients that wait for
-   * it.
+   * @param options `force` cancels the task for all clients of your certificate, and as an administrator for
+   * everybody; `reason` is shown to the clients that wait for it.
    */
   async cancel(options?: CancelOptions): Promise<void> {
     checkOptions("Future.cancel", options, CANCEL_OPTIONS);

@@ -41,6 +41,8 @@ export interface SessionOptions extends ClientOptions {
   hasHeartbeatThread?: boolean;
   /** Key of the task that opened this client; absent for a client outside of tasks. */
   task?: Key | undefined;
+  /** The ticket that came with that task. */
+  programTicket?: string | undefined;
 }
 
 /** The settings of a session, which stay the same across reconnects. */
@@ -66,7 +68,7 @@ export async function connectAndRegister(
   options: SessionOptions,
   platform: Platform,
 ): Promise<{ readonly first: FirstConnection; readonly settings: SessionSettings }> {
-  const { security, name, task, schedulerFile, hasHeartbeatThread = true } = options;
+  const { security, name, task, programTicket, schedulerFile, hasHeartbeatThread = true } = options;
   const config = configOf(options.config);
   announceConfig(config, "client");
   applyErrorLength(config);
@@ -100,7 +102,7 @@ export async function connectAndRegister(
   });
   const { start, hasReached } = firstAttempt(
     search,
-    { name, task, reconnectMs, journalReconnectMs },
+    { name, task, programTicket, reconnectMs, journalReconnectMs },
     platform,
   );
   const first = await startWithRetries(start, {

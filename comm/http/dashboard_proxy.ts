@@ -71,6 +71,7 @@ export class DashboardProxy implements AsyncDisposable {
     const ending = new PageEnding();
     const listener = resources.use(
       await HttpListener.start({ ...proxyRoutes(get), "/ending": ending.route }, {
+        guard: null,
         address: `${LOOPBACK}:${port}`,
         port,
         what: "the dashboard",
@@ -110,7 +111,7 @@ async function checkSupport(
 
 function proxyRoutes(get: Get): Routes {
   const forwarded = (answer: Route["answer"]): Route => ({
-    access: "observe",
+    operation: SCHEDULER_OPERATIONS.dashboard,
     answer: async (request, signal) => {
       try {
         return await answer(request, signal);
@@ -121,9 +122,9 @@ function proxyRoutes(get: Get): Routes {
   });
   return {
     "/*": forwarded(({ part, query }, signal) => get(`/${part}?${query}`, signal)),
-    "/status": { access: "observe", answer: (_, signal) => pageOrRetry(get, signal) },
+    "/status": { operation: SCHEDULER_OPERATIONS.dashboard, answer: (_, signal) => pageOrRetry(get, signal) },
     "/reload.js": {
-      access: "observe",
+      operation: SCHEDULER_OPERATIONS.dashboard,
       answer: () => new Response(RELOAD_SCRIPT, { headers: { "content-type": "text/javascript" } }),
     },
     "/dashboard/profile.json": {

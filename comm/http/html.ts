@@ -1,7 +1,6 @@
 /** Helpers for the server-rendered info pages: plain HTML tables without scripts. */
 
 import { type Content, Markup, markup } from "../../internal/html_template_tags.ts";
-import type { Routes } from "./listener.ts";
 
 /** Returns a link to `folder + name + end`, with `name` URL-encoded. */
 export function link(text: Content, folder: string, name: string, end = ".html"): Markup {
@@ -37,13 +36,10 @@ ${content}
   return new Response(page.text, { status, headers: { "content-type": "text/html; charset=utf-8" } });
 }
 
-/** Serves the stylesheet of the info pages. */
-export const STYLE_ROUTE: Routes = {
-  "/info.css": {
-    access: "observe",
-    answer: () => new Response(STYLE, { headers: { "content-type": "text/css; charset=utf-8" } }),
-  },
-};
+/** Returns the style sheet of all pages, which they load from `/info.css`. */
+export function styleSheet(): Response {
+  return new Response(STYLE, { headers: { "content-type": "text/css; charset=utf-8" } });
+}
 
 const STYLE = `:root { color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; }
 body { margin: 0 auto; max-width: 75rem; padding: 1rem; }

@@ -16,12 +16,14 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { type ClientAccess, includes } from "../../protocol/messages/types/access_grant.ts";
+import type { GuardedOperation, RouteRow, RouteTable } from "../../protocol/messages/requests/http_routes.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";
 import { readHttpAddress } from "./options.ts";
 import { RequestRateLimiter } from "./request_rate_limiter.ts";
+import type { RouteGuard } from "./route_guard.ts";
+import type { CertifiedPeer } from "../rpc/access_guard.ts";
 
 const logger = getLogger("distributed.http");
 
@@ -38,8 +40,8 @@ export interface RoutedRequest extends HttpRequest {
   readonly part: string;
   /** The parsed query string. */
   readonly query: URLSearchParams;
-  /** The client's access level; `"administer"` if there are no authorization rules. */
-  readonly access: ClientAccess;
+  /** Whether the client may also use another operation, whose data a part of the page shows. */
+  readonly may: (operation: GuardedOperation) => boolean;
   /** The client's TLS session; undefined without TLS. */
   readonly tls: TlsInfo | undefined;
 }
@@ -50,23 +52,30 @@ export interface RoutedRequest extends HttpRequest {
  */
 const HANDSHAKES_PER_HOST = 12;
 
-/** The handler for a path, with its access rules. */
-export interface Route {
-  /** Access level that the client's certificate must grant, if there are authorization rules. */
-  readonly access: ClientAccess;
-  /** Method. HEAD is answered as GET. Default: GET. */
-  readonly method?: "GET" | "POST" | "any";
-  /** Cost for rate limiting, as a multiple of an ordinary request. Default: 1. */
-  readonly cost?: number;
-  /** Handles the request. A thrown error becomes a response with status 400 and the error's message. */
-  readonly answer: (request: RoutedRequest, signal: AbortSignal) => Response | Promise<Response>;
+/** Handles a request. A thrown error becomes a response with status 400 and the error's message. */
+export type Answer = (request: RoutedRequest, signal: AbortSignal) => Response | Promise<Response>;
+
+/** A row of a table of routes, with its handler. */
+export interface Route extends RouteRow {
+  /** The handler. */
+  readonly answer: Answer;
 }
 
-/**
- * Routes by path, without the prefix. A path may contain one `*`, which matches anything; if several such
- * paths match, the longest wins.
- */
+/** Routes by path, as in {@linkcode RouteTable}. */
 export type Routes = Readonly<Record<string, Route>>;
+
+/** Handlers for some of the paths of a table. */
+export type Answers<Table extends RouteTable> = { readonly [Path in keyof Table]?: Answer };
+
+/** Returns the routes of a table for which there are handlers. */
+export function routesOf<Table extends RouteTable>(table: Table, answers: NoInfer<Answers<Table>>): Routes {
+  return Object.fromEntries(
+    Object.entries(table).flatMap(([path, row]) => {
+      const answer = answers[path];
+      return answer === undefined ? [] : [[path, { ...row, answer }]];
+    }),
+  );
+}
 
 /** Options of an HTTP listener: where it listens, and who may connect. */
 export interface HttpListenerOptions {
@@ -82,6 +91,8 @@ export interface HttpListenerOptions {
   readonly commOptions: CommOptions;
   /** Host names that are allowed in the `Host` header of unencrypted requests; `"*"` allows any. */
   readonly names?: readonly string[];
+  /** Checks each request. Null for a proxy, whose requests the scheduler checks. */
+  readonly guard: RouteGuard | null;
   /** Whether peers need no certificate. */
   readonly isUnauthenticated?: boolean;
 }
@@ -89,6 +100,7 @@ export interface HttpListenerOptions {
 /** An HTTP or HTTPS listener on one port. */
 export class HttpListener implements AsyncDisposable {
   readonly #routes: Routes;
+  readonly #guard: RouteGuard | null;
   /** The decoded segments of the path prefix. */
   readonly #prefix: readonly string[];
   readonly #names: readonly string[];
@@ -100,9 +112,10 @@ export class HttpListener implements AsyncDisposable {
 
   private constructor(
     routes: Routes,
-    { prefix = "", names = [], address, isUnauthenticated = false }: HttpListenerOptions,
+    { prefix = "", names = [], address, guard, isUnauthenticated = false }: HttpListenerOptions,
   ) {
     this.#routes = routes;
+    this.#guard = guard;
     this.#isUnauthenticated = isUnauthenticated;
     this.#prefix = prefix.split("/").filter((segment) => segment !== "").map(decoded);
     this.#names = [...names, readHttpAddress(address).host].map((name) => name.toLowerCase());
@@ -158,8 +171,10 @@ export class HttpListener implements AsyncDisposable {
       const [oldest] = ofHost.length >= CONNECTIONS_PER_HOST ? ofHost : this.#open.keys();
       oldest?.abort();
     }
+    const { tls, remoteAddr: { port } } = stream;
+    const peer = { peerAddress: formatAddress(tls === undefined ? "tcp" : "tls", hostname, port), tls };
     const answer = (request: HttpRequest, signal: AbortSignal) =>
-      this.#answer(request, stream.tls, AbortSignal.any([signal, this.#ended.signal]));
+      this.#answer(request, peer, AbortSignal.any([signal, this.#ended.signal]));
     const idleMs = this.#isUnauthenticated ? UNAUTHENTICATED_IDLE_MS : IDLE_MS;
     const served = serveHttp(stream, answer, { stallMs, idleMs }).finally(() => this.#open.delete(stream));
     this.#open.set(stream, served);
@@ -167,10 +182,10 @@ export class HttpListener implements AsyncDisposable {
     return stream.tls !== undefined;
   }
 
-  async #answer(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
+  async #answer(request: HttpRequest, peer: CertifiedPeer, signal: AbortSignal): Promise<Response> {
     await this.#rateLimiter.acquire(signal);
     // Stop waiting on abort, because the handler may finish after this listener has closed, or never.
-    const response = await orAborted(this.#find(request, tls, signal), signal);
+    const response = await orAborted(this.#find(request, peer, signal), signal);
     const { headers } = response;
     // Security headers: load nothing from other hosts, forbid framing, and disable caching.
     headers.set(
@@ -185,7 +200,7 @@ export class HttpListener implements AsyncDisposable {
     return response;
   }
 
-  async #find(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
+  async #find(request: HttpRequest, peer: CertifiedPeer, signal: AbortSignal): Promise<Response> {
     const { method, target, headers } = request;
     const host = headers.get("host") ?? "";
     // Guard against DNS rebinding, in which an attacker's host name resolves to this machine. With TLS, the
@@ -205,12 +220,13 @@ export class HttpListener implements AsyncDisposable {
     if (needed === "POST" && mediaType(headers) !== "application/json") {
       return text(403, "The Content-Type of a POST request must be application/json");
     }
-    const refusal = accessRefusal(route, tls);
-    if (refusal !== undefined) return refusal;
+    const refusal = this.#guard?.refusal(route.operation, peer);
+    if (refusal !== undefined) return text(403, refusal);
     if (cost > 1) await this.#rateLimiter.acquire(signal, cost - 1);
     try {
-      const [access, parameters] = [tls?.peer.grant?.access ?? "administer", new URLSearchParams(query)];
-      return await route.answer({ ...request, part, query: parameters, access, tls }, signal);
+      const may = (operation: GuardedOperation) => this.#guard?.allows(operation, peer) ?? true;
+      const routed = { ...request, part, query: new URLSearchParams(query), may, tls: peer.tls };
+      return await route.answer(routed, signal);
     } catch (error) {
       logger.warning(`Cannot answer ${method} ${inner}: ${messageOf(error)}`);
       return text(400, messageOf(error));
@@ -258,16 +274,6 @@ export class HttpListener implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-/** Returns the response for a peer whose certificate may not use a route; undefined if it may. */
-export function accessRefusal({ access }: Route, tls: TlsInfo | undefined): Response | undefined {
-  const grant = tls?.peer.grant;
-  if (grant === undefined || (grant.role === "client" && includes(grant.access, access))) return undefined;
-  return text(
-    403,
-    `The certificate "${tls?.peer.name}" lacks the access level "${access}", which this path requires`,
-  );
 }
 
 /** Returns a plain-text response. */

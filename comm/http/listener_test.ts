@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { HttpListener, json } from "./listener.ts";
+import { PAGE_FILE } from "../../protocol/messages/requests/http_routes.ts";
 
 Deno.test("HttpListener closes although an answer never comes", async () => {
   const asked = Promise.withResolvers<void>();
@@ -7,8 +8,14 @@ Deno.test("HttpListener closes although an answer never comes", async () => {
     asked.resolve();
     return new Promise<Response>(() => {});
   };
-  const place = { address: "127.0.0.1:0", port: 0, what: "the dashboard", commOptions: {} } as const;
-  await using side = await HttpListener.start({ "/never": { access: "observe", answer } }, place);
+  const place = {
+    guard: null,
+    address: "127.0.0.1:0",
+    port: 0,
+    what: "the dashboard",
+    commOptions: {},
+  } as const;
+  await using side = await HttpListener.start({ "/never": { ...PAGE_FILE, answer } }, place);
   const answered = assertRejects(() => fetch(`http://127.0.0.1:${side.port}/never`));
   await asked.promise;
   await side.close();

@@ -6,6 +6,7 @@
 import { orAborted } from "../../internal/async/deadline.ts";
 import { eventStream } from "./event_stream.ts";
 import type { Route } from "./listener.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 
 /** Maximum milliseconds to wait for the pages. One that works takes about 0.3 s. */
 const WAIT_MS = 2000;
@@ -18,7 +19,7 @@ export class PageEnding {
 
   /** A stream of server-sent events, whose only event is `ending`. */
   readonly route: Route = {
-    access: "observe",
+    operation: SCHEDULER_OPERATIONS.dashboard,
     answer: (_, signal) => {
       const closed = orAborted(new Promise<never>(() => {}), signal);
       const forgotten: Promise<unknown> = closed.catch(() => this.#streams.delete(forgotten));

@@ -3,6 +3,8 @@
  * the environment and keep global registries, while the format itself takes only a few lines.
  */
 
+import { printable } from "../../internal/escape_for_display.ts";
+
 /** One labelled value of a metric. */
 export interface Sample {
   /** Label values by label name. */
@@ -72,6 +74,10 @@ function numberText(value: number): string {
   return value === -Infinity ? "-Inf" : String(value);
 }
 
+/**
+ * Escapes a label's value. The format has no escape for control characters other than the line feed, so they
+ * become visible text such as `\u001b`: a task's key must not control the terminal of whoever reads this.
+ */
 function escaped(text: string): string {
-  return text.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n");
+  return text.split("\n").map((line) => printable(line).replace(/[\\"]/g, "\\$&")).join("\\n");
 }

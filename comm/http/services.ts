@@ -7,9 +7,11 @@ import type { CommOptions } from "../core/connection_options.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import type { Logger } from "../../runtime/config/logging.ts";
-import { HttpListener, type Route, type Routes, text } from "./listener.ts";
+import { type Answer, HttpListener, type Route, type Routes, text } from "./listener.ts";
 import type { HttpOptions } from "./options.ts";
 import { TokenFile } from "./token_file.ts";
+import type { RouteGuard } from "./route_guard.ts";
+import { assert } from "../../internal/assert.ts";
 
 /** Dask's setting for the host names under which browsers may reach the dashboard. */
 const HOSTS = "distributed.scheduler.dashboard.bokeh-application.allow_websocket_origin";
@@ -21,6 +23,8 @@ const PROBE_PORT = 8080;
 export interface HttpRole {
   /** Certificates and limits of the role. */
   readonly commOptions: CommOptions;
+  /** Checks each request. */
+  readonly guard: RouteGuard;
   /** Configuration. */
   readonly config: Config;
   /** Default host and port of the dashboard; an empty host means all interfaces. */
@@ -57,7 +61,7 @@ export class HttpServices implements AsyncDisposable {
   static async start(
     { dashboardAddress, dashboard = dashboardAddress !== undefined, dashboardPrefix: prefix, ...options }:
       HttpOptions,
-    { commOptions, config, routes, place: [host, port], linkOf }: HttpRole,
+    { commOptions, guard, config, routes, place: [host, port], linkOf }: HttpRole,
   ): Promise<HttpServices> {
     const { probeAddress, probeTokenFile } = options;
     const names = hostsFrom(config);
@@ -70,6 +74,7 @@ export class HttpServices implements AsyncDisposable {
         what: "the dashboard",
         prefix,
         commOptions,
+        guard,
         names,
       }),
     );
@@ -79,6 +84,7 @@ export class HttpServices implements AsyncDisposable {
         port: PROBE_PORT,
         what: "health",
         commOptions,
+        guard,
         names,
         isUnauthenticated: true,
       }),
@@ -134,31 +140,32 @@ function probeRoutes(routes: Routes, token: TokenFile | undefined): Routes {
     response.headers.set("www-authenticate", 'Bearer realm="metrics"');
     return response;
   };
+  const { "/health": health, "/metrics": ordinary } = routes;
+  assert(health !== undefined && ordinary !== undefined, "A role serves no probes");
   const metrics: Route = {
-    access: "observe",
+    ...ordinary,
     method: "any",
     answer: async (request, signal) => {
       const mayRead = request.method !== "POST" && await token?.accepts(request.headers.get("authorization"));
-      return mayRead === true ? await routes["/metrics"]?.answer(request, signal) ?? closed() : closed();
+      return mayRead === true ? await ordinary.answer(request, signal) : closed();
     },
   };
   return {
     ...Object.fromEntries(open),
     "/metrics": metrics,
-    "/*": { access: "observe", method: "any", answer: closed },
+    "/*": { ...health, method: "any", answer: closed },
   };
 }
 
-/** Returns the liveness and readiness routes. `whyNotReady` returns undefined if the role is ready. */
-export function healthRoutes(whyNotReady: () => string | undefined): Routes {
+/** Returns the handlers for liveness and readiness. `whyNotReady` returns undefined if the role is ready. */
+export function healthAnswers(
+  whyNotReady: () => string | undefined,
+): Readonly<Record<"/health" | "/health/ready", Answer>> {
   return {
-    "/health": { access: "observe", answer: () => text(200, "ok") },
-    "/health/ready": {
-      access: "observe",
-      answer: () => {
-        const reason = whyNotReady();
-        return reason === undefined ? text(200, "ready") : text(503, reason);
-      },
+    "/health": () => text(200, "ok"),
+    "/health/ready": () => {
+      const reason = whyNotReady();
+      return reason === undefined ? text(200, "ready") : text(503, reason);
     },
   };
 }

@@ -19,10 +19,21 @@ const peers = RateLimitedLog.warnings(getLogger("distributed.comm"));
  */
 export type AccessGuard = (op: string, access: Access, comm: Comm) => string | undefined;
 
+/** A role that serves requests. */
+export type ServerRole = "scheduler" | "worker";
+
+/** The sender of a request, over RPC or HTTP. */
+export interface CertifiedPeer {
+  /** Its address, for the log. */
+  readonly peerAddress: string;
+  /** Its TLS session; undefined without TLS. */
+  readonly tls?: Comm["tls"] | undefined;
+}
+
 /** Options of {@linkcode accessGuard}. */
 export interface AccessGuardOptions {
   /** The role of the server, for error messages. */
-  readonly role: "scheduler" | "worker";
+  readonly role: ServerRole;
   /** The TLS context that holds the refusal counters. */
   readonly context: TlsContext | undefined;
   /** Returns why the program of a detached job may not use an operation. Default: it may use none. */
@@ -33,9 +44,8 @@ export interface AccessGuardOptions {
  * Returns a guard that checks the peer's release, job, sandbox and certificate. Without `authorization` all
  * other peers may do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
  */
-export function accessGuard(
-  { role, context, jobRefusal = () => NOT_FOR_JOBS }: AccessGuardOptions,
-): AccessGuard {
+export function accessGuard(options: AccessGuardOptions): AccessGuard {
+  const { role, jobRefusal = () => NOT_FOR_JOBS } = options;
   return (op, access, comm) => {
     const ticket = comm.peerInfo.javascript?.job;
     const fault = releaseMismatch(comm.peerInfo) ?? (ticket && jobRefusal(ticket, op, access, comm)) ??
@@ -44,13 +54,29 @@ export function accessGuard(
       peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${fault}`);
       return `The ${role} refuses "${op}": ${fault}`;
     }
-    const peer = comm.tls?.peer; // hot: per request
-    if (peer?.grant === undefined || mayUse(access, peer.grant)) return undefined;
-    const reason = whyDenied(access, peer.name, peer.grant);
-    context?.refusals.addOperation(comm.peerAddress, op, reason);
-    peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
-    return `The ${role} refuses "${op}": ${reason}`;
+    return certificateRefusal(options, op, access, comm);
   };
+}
+
+/** Returns why a peer's certificate may not use an operation, and logs and counts that; else undefined. */
+export function certificateRefusal(
+  { role, context }: Pick<AccessGuardOptions, "role" | "context">,
+  op: string,
+  access: Access,
+  sender: CertifiedPeer,
+): string | undefined {
+  const peer = sender.tls?.peer; // hot: per request
+  if (peer?.grant === undefined || mayUse(access, peer.grant)) return undefined;
+  const { peerAddress } = sender;
+  const reason = whyDenied(access, peer.name, peer.grant);
+  context?.refusals.addOperation(peerAddress, op, reason);
+  peers.about(peerAddress, `Refused "${op}" of ${peerAddress}: ${reason}`);
+  return `The ${role} refuses "${op}": ${reason}`;
+}
+
+/** Returns Dask's refusal of an operation that `blocked-handlers` lists. */
+export function blockedText(op: string, server: string): string {
+  return `The '${op}' handler has been explicitly disallowed in ${server}, possibly due to security concerns.`;
 }
 
 function sandboxFault({ leavesSandbox }: Access, { peerInfo }: Comm): string | undefined {

@@ -20,7 +20,7 @@ import {
   type UnimplementedOperation,
 } from "../../protocol/messages/types/operation_table.ts";
 import { faultOf } from "./disconnect_reason.ts";
-import type { AccessGuard } from "./access_guard.ts";
+import { type AccessGuard, blockedText } from "./access_guard.ts";
 import { DONT_REPLY, ReadAhead, serve, type ServedOperation, type UnservedOperation } from "./handlers.ts";
 import { DEFAULT_CONNECTION_LIMITS, type FullConnectionLimits } from "../core/limits/limits.ts";
 import type { Comm, Listener } from "../core/comm.ts";
@@ -545,9 +545,4 @@ function isLarge(answer: unknown): boolean {
     return false; // cannot be encoded, so a small error reply is sent instead
   }
   return bytes >= LARGE_BYTES;
-}
-
-/** Returns Dask's error message for a blocked handler. */
-function blockedText(op: string, name: string): string {
-  return `The '${op}' handler has been explicitly disallowed in ${name}, possibly due to security concerns.`;
 }

@@ -19,7 +19,7 @@ const BASE64: BytesCodec = {
 };
 
 /** Options of a machine that can be recorded. */
-export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError">;
+export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError" | "ticketOf">;
 
 /** Content of a line. */
 export type RecordingEntry =

@@ -24,6 +24,7 @@ import type { Driver } from "../driver/driver.ts";
 import type { BorrowedCall } from "../extensions/debugging/debugging.ts";
 import type { FailureFacts, PreviewPlan } from "../extensions/debugging/failure_facts.ts";
 import type { Gatherer } from "./gatherer.ts";
+import { callerOf } from "../streams/authorization.ts";
 
 /** Milliseconds after which a preview is given up, and its thread is stopped. */
 const PREVIEW_MS = 10_000;
@@ -59,7 +60,7 @@ export class DebuggingRequests {
     signal: AbortSignal,
   ): Promise<TaskCall | CallRefusal> {
     const { driver, gatherer } = this.#host;
-    const borrow = { op: "borrow_call", key, toRun, identity: tls?.peer.identity ?? "" } as const;
+    const borrow = { op: "borrow_call", key, toRun, caller: callerOf({ tls }) } as const;
     const borrowed = await driver.request(borrow, signal) as BorrowedCall | CallRefusal;
     if ("code" in borrowed) return borrowed;
     const { id, keys, ...call } = borrowed;
@@ -74,17 +75,15 @@ export class DebuggingRequests {
   }
 
   /**
-   * Returns the error of a failed task; null if the task is unknown or has not failed. The job's owner and
-   * administrators also get a preview of the input, which can take up to 10 s.
+   * Returns the error of a failed task, with a preview of its input, which can take up to 10 s. Only owners
+   * and administrators get either. Null if the task is unknown or has not failed.
    */
   async explainFailure(
     key: Key,
     tls: TlsInfo | undefined,
     signal: AbortSignal,
   ): Promise<FailureReport | null> {
-    const { identity = "", grant } = tls?.peer ?? {};
-    const isAdministrator = (grant?.access ?? "administer") === "administer";
-    const request = { op: "failure_facts", key, identity, isAdministrator } as const;
+    const request = { op: "failure_facts", key, caller: callerOf({ tls }) } as const;
     const facts = await this.#host.driver.request(request, signal) as FailureFacts | null;
     if (facts === null) return null;
     const { preview, ...report } = facts;

@@ -3,7 +3,7 @@
 import { profileTasks } from "./profile_tasks.ts";
 import { recentLines } from "../../runtime/config/logging.ts";
 import { ownVersions } from "../../internal/versions.ts";
-import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import { type Address, isString, type Key } from "../../protocol/messages/types/field_validators.ts";
 import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
@@ -13,6 +13,7 @@ import { WorkerProfiling } from "./worker_profiling.ts";
 import { runtimeOfPeer } from "../python/peer_adapter.ts";
 import { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
+import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 
 /** What fan-out requests need from the scheduler. */
 export interface FanOutHost extends BroadcastHost, RestartHost {
@@ -40,7 +41,10 @@ export class FanOutRequests {
       profile_tasks: (request, _comm, signal) => profileTasks(host, request, signal),
       broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {
         const recipients = broadcast.recipients(msg.op, workers, hosts, nanny, runtimeOfPeer(comm));
-        return broadcast.askAll(msg, recipients, onError, signal);
+        // The function of `Client.run` belongs to a program, as a task does.
+        const program = msg.op === "run" ? msg["program"] : undefined;
+        const ticket = isString(program) && { program: host.state.ticketOf(program as ProgramId) };
+        return broadcast.askAll({ ...msg, ...ticket }, recipients, onError, signal);
       },
       proxy: async ({ msg, worker }, _comm, signal) => {
         const answers = await broadcast.askAll(

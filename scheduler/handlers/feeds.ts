@@ -12,7 +12,7 @@ import { charged, turnOf } from "../../comm/rpc/fairness/cpu_accounting.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 import type { NewRuns } from "../extensions/diagnostics/task_stream.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
-import { progressFor, runsFor } from "../driver/read_only_redaction.ts";
+import { callerOf } from "../streams/authorization.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** Minimum milliseconds between two messages of a feed. */
@@ -85,12 +85,13 @@ async function openProgress(
   signal: AbortSignal,
   host: FeedHost,
 ): Promise<Source> {
-  const id = await host.request({ op: "progress_begin", keys, complete, by, toTheEnd }, signal) as number;
+  const begin = { op: "progress_begin", keys, complete, by, toTheEnd, caller: callerOf(comm) } as const;
+  const id = await host.request(begin, signal) as number;
   let last: ProgressReport | undefined;
   return {
     next: async () => {
       last = await host.request({ op: "progress_read", id }, signal) as ProgressReport;
-      return progressFor(comm, last);
+      return last;
     },
     pause: (milliseconds) =>
       last?.status === null
@@ -107,12 +108,12 @@ async function openProgress(
 /** Returns a function that lists the task runs that have finished since that function was last called. */
 async function eventsSince(host: FeedHost, comm: Comm, signal: AbortSignal): Promise<() => Promise<unknown>> {
   const ask = async (from: number | null) =>
-    await host.request({ op: "runs_since", from }, signal) as NewRuns;
+    await host.request({ op: "runs_since", from, caller: callerOf(comm) }, signal) as NewRuns;
   let { next } = await ask(null);
   return async () => {
     const news = await ask(next);
     next = news.next;
-    return runsFor(comm, news.runs);
+    return news.runs;
   };
 }
 

@@ -9,29 +9,30 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { Driver } from "../driver/driver.ts";
-import { jobFor } from "../driver/read_only_redaction.ts";
-import type { Job } from "../state/model/job.ts";
-import { checkMayEndJob } from "../streams/authorization.ts";
+import type { JobOwnership } from "../extensions/jobs/job_requests.ts";
+import { callerOf, jobRefusal, refusal } from "../streams/authorization.ts";
 
 /** Returns the handlers by operation. */
 export function jobHandlers(
   driver: Driver,
   refusals: Refusals | undefined,
 ): Handlers<Named<typeof JOB_REQUESTS>> {
-  /** Returns the id of a job that the caller may change. */
+  /** Returns the id of a job that is the caller's, or of any job for an administrator. */
   const ownJob = async (op: string, job: string, comm: Comm, signal: AbortSignal): Promise<string> => {
-    const { id, owner } = await driver.request({ op: "job_owner", job }, signal) as Pick<Job, "id" | "owner">;
-    checkMayEndJob(comm, op, id, owner, refusals);
-    return id;
+    const found = await driver.request({ op: "job_owner", job }, signal) as JobOwnership;
+    const reason = jobRefusal(comm, found);
+    if (reason !== undefined) throw refusal(comm, op, reason, refusals);
+    return found.id;
   };
   return {
     list_jobs: async (request, _comm, signal) => await driver.request(request, signal) as JobList,
     get_job: async (request, comm, signal) => {
-      const job = jobFor(comm, await driver.request(request, signal) as JobRecord);
+      const job = await driver.request({ ...request, caller: callerOf(comm) }, signal) as JobRecord;
       return { ...job, slowest: job.slowest.map(withKeyText), failures: job.failures.map(withKeyText) };
     },
-    get_job_output: async (request, _comm, signal) => {
-      const output = await driver.request(request, signal) as JobOutput;
+    get_job_output: async (request, comm, signal) => {
+      const job = await ownJob(request.op, request.job, comm, signal);
+      const output = await driver.request({ ...request, job }, signal) as JobOutput;
       await driver.committed(signal); // or a restart could give the position `next` to another line
       return { ...output, lines: output.lines.map(withKeyText) };
     },

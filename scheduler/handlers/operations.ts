@@ -16,9 +16,8 @@ import {
   COORDINATION,
   type CoordinationRequest,
   type CopyReply,
-  type TopicEvent,
+  type SharedRecord,
 } from "../../protocol/messages/requests/coordination.ts";
-import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
 import type {
   ConnectionInfo,
   SchedulerIdentity,
@@ -36,7 +35,7 @@ import type { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/sche
 import { Entries } from "../../protocol/framing/incremental_encoding.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
+import { callerOf, checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
 import { relayCalls } from "./actor_relay.ts";
 import type { DebuggingRequests } from "./debugging_requests.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
@@ -45,7 +44,6 @@ import type { DashboardOperation } from "../http/dashboard_operation.ts";
 import { identities } from "./identity.ts";
 import { jobHandlers } from "./jobs.ts";
 import type { Gatherer } from "./gatherer.ts";
-import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { MonitoringRequests } from "./monitoring_requests.ts";
 import type { PeerLiveness } from "../streams/peer_liveness.ts";
 import type { PeerRegistry } from "../driver/peer_registry.ts";
@@ -136,12 +134,15 @@ export interface OperationHost extends SubmitHost {
 /** Returns the handlers by operation. */
 export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDULER_OPERATIONS> {
   const { state, driver, observers } = host;
+  /** Passes on a request whose answer can contain the output, errors or inputs of tasks. */
+  const askAsCaller = <Reply>(request: CoordinationRequest, comm: Comm, signal: AbortSignal) =>
+    driver.request({ ...request, caller: callerOf(comm) }, signal) as Promise<Reply>;
   return {
     close: () => "OK",
     identity: ({ n_workers: nWorkers }, comm) => identityFor(comm, host.identity(nWorkers ?? -1), state),
     echo: ({ data }) => data,
     links: () => host.links(),
-    dashboard: ({ target }, comm, signal) => host.dashboard(target, comm.tls, signal),
+    dashboard: ({ target }, comm, signal) => host.dashboard(target, comm, signal),
     ncores: ({ workers }) => Object.fromEntries(state.workers.ncores(workers)),
     who_has: ({ keys }, comm) => {
       if (keys === null) {
@@ -243,16 +244,9 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       await driver.request(request, signal);
       return null;
     },
-    events: async (request, comm, signal) => {
-      return eventsFor(
-        comm,
-        request.topic,
-        await driver.request(request, signal),
-      ) as readonly TopicEvent[];
-    },
-    get_task_stream: async (request, comm, signal) => {
-      return runsFor(comm, await driver.request(request, signal) as readonly TaskRecord[]);
-    },
+    events: askAsCaller,
+    get_task_stream: askAsCaller,
+    get_runspec: askAsCaller,
     ...workerScopedHandlers(host),
     shuffle_barrier: async (request, comm, signal) => {
       checkRuns(host, comm, request.op, barrierOf(request.id));
@@ -297,8 +291,14 @@ function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
     host.state.hasJournal
       ? requestDurably(host, request, comm, signal)
       : host.driver.request(request, signal);
-  const handlers = Object.keys(COORDINATION).map((op) => [op, forward]);
-  return Object.fromEntries(handlers) as Handlers<Named<typeof COORDINATION>>;
+  // A shared Future comes with its error, and who gets it is known only here.
+  const read = async (request: CoordinationRequest, comm: Comm, signal: AbortSignal) => {
+    const reply = await forward(request, comm, signal) as SharedRecord | SharedRecord[];
+    const shown = (record: SharedRecord) => host.state.tasks.recordFor(record, callerOf(comm));
+    return Array.isArray(reply) ? reply.map(shown) : shown(reply);
+  };
+  const handlers = Object.fromEntries(Object.keys(COORDINATION).map((op) => [op, forward]));
+  return { ...handlers, variable_get: read, queue_get: read } as Handlers<Named<typeof COORDINATION>>;
 }
 
 /** Passes a request on, and holds back the reply about a shared value until the journal reflects it. */

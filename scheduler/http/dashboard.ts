@@ -5,11 +5,13 @@
 
 import { PAGE_FILES, type PageFile } from "./page/file_names.ts";
 import { eventStream } from "../../comm/http/event_stream.ts";
-import { healthRoutes } from "../../comm/http/services.ts";
-import { json, type Route, type Routes } from "../../comm/http/listener.ts";
+import { healthAnswers } from "../../comm/http/services.ts";
+import { type Answer, json, type Routes, routesOf } from "../../comm/http/listener.ts";
 import { type DashboardOperation, dashboardOperation } from "./dashboard_operation.ts";
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";
-import { SCAN_COST, viewRoutes, type ViewSource } from "./dashboard_views.ts";
+import { viewRoutes, type ViewSource } from "./dashboard_views.ts";
+import { PAGE_FILE, SCHEDULER_ROUTES } from "../../protocol/messages/requests/http_routes.ts";
+import type { RouteGuard } from "../../comm/http/route_guard.ts";
 
 /** What the dashboard needs from the scheduler. */
 export interface DashboardHost extends ViewSource, Pick<SnapshotSource, "closing"> {
@@ -26,42 +28,32 @@ export interface SchedulerDashboard {
 }
 
 /** Starts recording the history that the dashboard shows, until the scheduler closes. */
-export function startDashboard(scheduler: DashboardHost): SchedulerDashboard {
+export function startDashboard(scheduler: DashboardHost, guard: RouteGuard): SchedulerDashboard {
   const snapshots = new DashboardSnapshots(scheduler);
   const finite: Routes = {
-    "/": file("status"),
-    ...Object.fromEntries(PAGE_FILES.map((name) => [`/${name}`, file(name)])),
-    "/dashboard/updates.json": {
-      access: "observe",
-      answer: async ({ query }, signal) => json(await snapshots.after(query.get("position") ?? "", signal)),
-    },
-    "/dashboard/latest.json": {
-      access: "observe",
-      cost: SCAN_COST,
-      answer: async (_, signal) => json(await snapshots.latest(signal)),
-    },
+    ...Object.fromEntries(PAGE_FILES.map((name) => [`/${name}`, { ...PAGE_FILE, answer: file(name) }])),
+    ...routesOf(SCHEDULER_ROUTES, {
+      "/": file("status"),
+      "/dashboard/updates.json": async ({ query }, signal) =>
+        json(await snapshots.after(query.get("position") ?? "", signal)),
+      "/dashboard/latest.json": async (_, signal) => json(await snapshots.latest(signal)),
+      ...healthAnswers(() => scheduler.whyNotReady()),
+    }),
     ...viewRoutes(scheduler),
-    ...healthRoutes(() => scheduler.whyNotReady()),
   };
-  const streams: Routes = {
-    "/events": {
-      access: "observe",
-      answer: ({ headers }, signal) =>
-        eventStream(headers.get("last-event-id") ?? "", (position) => snapshots.after(position, signal)),
-    },
+  const streams = routesOf(SCHEDULER_ROUTES, {
+    "/events": ({ headers }, signal) =>
+      eventStream(headers.get("last-event-id") ?? "", (position) => snapshots.after(position, signal)),
     // Only a program's proxy announces its end. This status tells the browser not to ask again.
-    "/ending": { access: "observe", answer: () => new Response(null, { status: 204 }) },
-  };
-  return { routes: { ...finite, ...streams }, operation: dashboardOperation(finite, scheduler.clock) };
+    "/ending": () => new Response(null, { status: 204 }),
+  });
+  return { routes: { ...finite, ...streams }, operation: dashboardOperation(finite, guard, scheduler.clock) };
 }
 
-/** Returns the route of a static file. The files are loaded on the first request. */
-function file(name: PageFile): Route {
-  return {
-    access: "observe",
-    answer: async () => {
-      const { pageFile } = await import("./page/files.ts");
-      return pageFile(name);
-    },
+/** Returns the handler of a static file. The files are loaded on the first request. */
+function file(name: PageFile): Answer {
+  return async () => {
+    const { pageFile } = await import("./page/files.ts");
+    return pageFile(name);
   };
 }

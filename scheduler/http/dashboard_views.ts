@@ -1,6 +1,13 @@
 /** The JSON routes from which the dashboard's views load their data (`page/router.js`). */
 
-import { json, type Route, type Routes, text } from "../../comm/http/listener.ts";
+import {
+  type Answer,
+  json,
+  type RoutedRequest,
+  type Routes,
+  routesOf,
+  text,
+} from "../../comm/http/listener.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import { messageOf } from "../../internal/errors.ts";
@@ -29,9 +36,12 @@ import type { Address, Key } from "../../protocol/messages/types/field_validator
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { isLogged } from "../../runtime/config/logging.ts";
 import type { TlsInfo } from "../../security/tls_session_info.ts";
-import { isReadOnly, jobFor } from "../driver/read_only_redaction.ts";
+import type { JobOwnership } from "../extensions/jobs/job_requests.ts";
+import { callerOf, jobRefusal } from "../streams/authorization.ts";
+import { errorReader } from "./error_reader.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import { schedulerLog } from "./scheduler_log.ts";
+import { SCHEDULER_ROUTES } from "../../protocol/messages/requests/http_routes.ts";
 
 /** Milliseconds for which the task graph is cached. It is costly to build, with thousands of tasks. */
 const GRAPH_MS = 1500;
@@ -39,12 +49,6 @@ const GRAPH_MS = 1500;
 const LINES = 500;
 /** Maximum number of rows on a page of a list. */
 const ROWS_MAX = 100;
-
-/**
- * How much a request that scans many tasks counts against the HTTP rate limit. A search compares up to
- * 100,000 keys, and five searches per second take a few percent of the CPU.
- */
-export const SCAN_COST = 40;
 
 const PROFILE_TASKS = SCHEDULER_OPERATIONS.profile_tasks;
 
@@ -69,63 +73,56 @@ export interface ViewSource {
 }
 
 /** A request's parameters, of which a missing one is empty, and its peer. */
-interface Asked {
+interface Asked extends Pick<RoutedRequest, "tls" | "may"> {
   readonly get: (name: string) => string;
-  readonly tls: TlsInfo | undefined;
   readonly signal: AbortSignal;
 }
 
-/** Returns the routes by path. Errors and output can contain arguments and results, so they need `submit`. */
+/** Returns the routes by path. */
 export function viewRoutes(scheduler: ViewSource): Routes {
   const graph = ttlCached(scheduler.clock, GRAPH_MS, async (signal) => {
     return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
   });
-  const ask = (access: Route["access"], request: (asked: Asked) => ExtensionRequest) =>
-    route(access, (asked) => scheduler.request(request(asked), asked.signal));
-  return {
-    "/dashboard/graph.json": {
-      access: "observe",
-      answer: async () => new Response(await graph(), { headers: { "content-type": "application/json" } }),
-    },
-    "/dashboard/jobs.json": ask("observe", (asked) => {
+  const ask = (request: (asked: Asked) => ExtensionRequest) =>
+    asJson((asked) => scheduler.request(request(asked), asked.signal));
+  return routesOf(SCHEDULER_ROUTES, {
+    "/dashboard/graph.json": async () =>
+      new Response(await graph(), { headers: { "content-type": "application/json" } }),
+    "/dashboard/jobs.json": ask((asked) => {
       const state = JOB_STATES.find((one) => one === asked.get("state")) ?? null;
       return { op: "list_jobs", state, ...rangeOf(asked) };
     }),
-    "/dashboard/job.json": route("observe", (asked) => jobPage(scheduler, asked).catch(nullIfUnknown)),
-    "/dashboard/output.json": route("submit", (asked) => outputPage(scheduler, asked).catch(nullIfUnknown)),
-    "/dashboard/tasks.json": {
-      ...ask("observe", (asked) => ({ op: "task_list", search: searchOf(asked) })),
-      cost: SCAN_COST,
-    },
-    "/dashboard/task.json": ask("observe", ({ get }) => ({ op: "task_page", key: get("key") as Key })),
-    "/dashboard/error.json": ask("submit", ({ get }) => ({ op: "task_error", key: get("key") as Key })),
-    "/dashboard/input.json": {
-      ...route("submit", ({ get, tls, signal }) => scheduler.explainFailure(get("key") as Key, tls, signal)),
-      cost: SCAN_COST, // a preview starts a thread on a worker
-    },
-    "/dashboard/profile.json": {
-      access: "submit",
-      method: "POST", // sampling slows tasks down, so a link on another site must not start it
-      answer: ({ query }, signal) => profile(scheduler, Number(query.get("seconds")), signal),
-    },
-    "/dashboard/log.json": route("administer", (asked) => logPage(scheduler, asked)),
-    "/dashboard/topics.json": route("observe", (asked) => topicPage(scheduler, asked)),
-    "/dashboard/links.json": route("observe", () => {
+    "/dashboard/job.json": asJson((asked) => jobPage(scheduler, asked).catch(nullIfUnknown)),
+    "/dashboard/output.json": asJson((asked) => outputPage(scheduler, asked).catch(nullIfUnknown)),
+    "/dashboard/tasks.json": ask((asked) => ({
+      op: "task_list",
+      search: searchOf(asked),
+      caller: errorReader(asked),
+    })),
+    "/dashboard/task.json": ask(({ get }) => ({ op: "task_page", key: get("key") as Key })),
+    "/dashboard/error.json": ask((asked) => {
+      return { op: "task_error", key: asked.get("key") as Key, caller: callerOf(asked) };
+    }),
+    "/dashboard/input.json": asJson(({ get, tls, signal }) =>
+      scheduler.explainFailure(get("key") as Key, tls, signal)
+    ),
+    "/dashboard/profile.json": ({ query }, signal) =>
+      profile(scheduler, Number(query.get("seconds")), signal),
+    "/dashboard/log.json": asJson((asked) => logPage(scheduler, asked)),
+    "/dashboard/topics.json": asJson((asked) => topicPage(scheduler, asked)),
+    "/dashboard/links.json": asJson(() => {
       return { security: scheduler.identity(0).security ?? null, links: scheduler.links() };
     }),
-    // Refusals are lines of the log, so they need the same access.
-    "/dashboard/refusals.json": route("administer", () => scheduler.refusals()),
-  };
+    "/dashboard/refusals.json": asJson(() => scheduler.refusals()),
+  });
 }
 
-function route(access: Route["access"], answer: (asked: Asked) => unknown): Route {
-  return {
-    access,
-    answer: async ({ target, tls }, signal) => {
-      const query = new URL(target, "http://localhost").searchParams;
-      const get = (name: string) => query.get(name) ?? "";
-      return json(await answer({ get, tls, signal }));
-    },
+function asJson(answer: (asked: Asked) => unknown): Answer {
+  return async ({ target, tls, may }, signal) => {
+    const query = new URL(target, "http://localhost").searchParams;
+    const get = (name: string) => query.get(name) ?? "";
+    const value = await answer({ get, tls, may, signal });
+    return value instanceof Response ? value : json(value);
   };
 }
 
@@ -144,7 +141,6 @@ function searchOf(asked: Asked): TaskSearch {
     worker: get("worker"),
     neededBy: get("neededBy"),
     needs: get("needs"),
-    showsErrors: !isReadOnly(asked),
     ...rangeOf(asked),
   };
 }
@@ -156,10 +152,8 @@ function nullIfUnknown(error: unknown): null {
 }
 
 async function jobPage(scheduler: ViewSource, { get, tls, signal }: Asked): Promise<JobPage> {
-  const job = jobFor(
-    { tls },
-    await scheduler.request({ op: "get_job", job: get("job") }, signal) as JobRecord,
-  );
+  const request = { op: "get_job", job: get("job"), caller: callerOf({ tls }) } as const;
+  const job = await scheduler.request(request, signal) as JobRecord;
   return {
     ...job,
     slowest: job.slowest.map((run) => ({ ...run, text: keyText(run.key) })),
@@ -167,8 +161,14 @@ async function jobPage(scheduler: ViewSource, { get, tls, signal }: Asked): Prom
   };
 }
 
-async function outputPage(scheduler: ViewSource, { get, signal }: Asked): Promise<OutputPage> {
-  const request = { op: "get_job_output", job: get("job"), last: LINES, key: null, timeout: 0 } as const;
+async function outputPage(
+  scheduler: ViewSource,
+  { get, tls, signal }: Asked,
+): Promise<OutputPage | Response> {
+  const found = await scheduler.request({ op: "job_owner", job: get("job") }, signal) as JobOwnership;
+  const refusal = jobRefusal({ tls }, found);
+  if (refusal !== undefined) return text(403, `The output is not shown: ${refusal}`);
+  const request = { op: "get_job_output", job: found.id, last: LINES, key: null, timeout: 0 } as const;
   let lines: readonly JobLine[] = [];
   let part: Pick<JobOutput, "next" | "hasMore"> = { next: 0, hasMore: true };
   while (part.hasMore && lines.length < LINES) {
@@ -191,11 +191,14 @@ async function profile(scheduler: ViewSource, seconds: number, signal: AbortSign
   }
 }
 
-async function logPage(scheduler: ViewSource, { get, signal }: Asked): Promise<LogPage> {
+async function logPage(scheduler: ViewSource, { get, may, signal }: Asked): Promise<LogPage> {
   const worker = get("worker") as Address;
   if (worker === "") {
     const isQuiet = !isLogged("distributed.scheduler", "info");
     return { lines: schedulerLog(LINES), remark: isQuiet ? "This scheduler logs only problems" : "" };
+  }
+  if (!may(SCHEDULER_OPERATIONS.worker_logs)) {
+    return { lines: [], remark: 'The scheduler has "worker_logs" in its blocked-handlers' };
   }
   try {
     const lines = await scheduler.workerLog(worker, LINES, signal);

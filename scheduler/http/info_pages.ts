@@ -1,11 +1,8 @@
-/**
- * Plain HTML pages about single workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`). A
- * page needs the same access level as the operation that returns the same data.
- */
+/** HTML pages about single workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`). */
 
 import { schedulerLog } from "./scheduler_log.ts";
-import { htmlPage, link, STYLE_ROUTE, table } from "../../comm/http/html.ts";
-import type { Route, RoutedRequest, Routes } from "../../comm/http/listener.ts";
+import { htmlPage, link, styleSheet, table } from "../../comm/http/html.ts";
+import { type Answer, type RoutedRequest, type Routes, routesOf } from "../../comm/http/listener.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { type Content, markup } from "../../internal/html_template_tags.ts";
 import { bytesText } from "../../internal/units.ts";
@@ -16,13 +13,15 @@ import type {
   TaskExplanation,
   WorkerIdentity,
 } from "../../protocol/messages/monitoring/cluster_info.ts";
-import { type ClientAccess, includes } from "../../protocol/messages/types/access_grant.ts";
+import { SCHEDULER_ROUTES } from "../../protocol/messages/requests/http_routes.ts";
 import { keysFromUserInput, keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
 import type { TaskFailure } from "../state/model/task_details.ts";
+import type { Caller } from "../state/model/ownership.ts";
+import { errorReader } from "./error_reader.ts";
 
 /** Maximum number of rows in a table. */
 const ROWS = 1000;
@@ -51,46 +50,32 @@ export interface InfoScheduler {
 /** Returns the HTTP routes by path. */
 export function infoRoutes(scheduler: InfoScheduler): Routes {
   const { state } = scheduler;
-  const page = (access: ClientAccess, answer: Route["answer"]): Route => ({ access, answer });
   const ofWorker =
-    (answer: (worker: Address, signal: AbortSignal) => Promise<Response>): Route["answer"] =>
-    ({ part }, signal) => {
+    (answer: (worker: Address, signal: AbortSignal) => Promise<Response>): Answer => ({ part }, signal) => {
       return state.workers.has(part as Address) ? answer(part as Address, signal) : missing(`worker ${part}`);
     };
-  return {
-    ...STYLE_ROUTE,
-    "/info": page(
-      "observe",
-      () => new Response(null, { status: 302, headers: { location: "info/main/workers.html" } }),
+  return routesOf(SCHEDULER_ROUTES, {
+    "/info.css": styleSheet,
+    "/info": () => new Response(null, { status: 302, headers: { location: "info/main/workers.html" } }),
+    "/info/main/workers.html": () => workersPage(scheduler),
+    "/info/main/exceptions.html": (request) => exceptionsPage(scheduler, errorReader(request)),
+    "/info/main/logs.html": () => logPage("Log", schedulerLog(ROWS)),
+    "/info/worker/*.html": ofWorker((worker) => workerPage(scheduler, worker)),
+    "/info/logs/*.html": ofWorker(async (worker, signal) =>
+      logPage(`Log of ${worker}`, await scheduler.workerLog(worker, ROWS, signal))
     ),
-    "/info/main/workers.html": page("observe", () => workersPage(scheduler)),
-    "/info/main/exceptions.html": page("submit", () => exceptionsPage(scheduler)),
-    "/info/main/logs.html": page(
-      "administer",
-      () => logPage("Log", schedulerLog(ROWS)),
-    ),
-    "/info/worker/*.html": page("observe", ofWorker((worker) => workerPage(scheduler, worker))),
-    "/info/logs/*.html": page(
-      "administer",
-      ofWorker(async (worker, signal) =>
-        logPage(`Log of ${worker}`, await scheduler.workerLog(worker, ROWS, signal))
-      ),
-    ),
-    "/info/task/*.html": page("observe", (request, signal) => taskPage(scheduler, request, signal)),
-    "/info/call-stacks/*.html": page(
-      "observe",
-      ofWorker(async (worker, signal) => {
-        const all = await scheduler.callStacks(null, signal) as Readonly<Record<string, unknown>>;
-        return stacksPage(`Call stacks on ${worker}`, { [worker]: all[worker] ?? {} });
-      }),
-    ),
-    "/info/call-stack/*.html": page("observe", async ({ part }, signal) => {
+    "/info/task/*.html": (request, signal) => taskPage(scheduler, request, signal),
+    "/info/call-stacks/*.html": ofWorker(async (worker, signal) => {
+      const all = await scheduler.callStacks(null, signal) as Readonly<Record<string, unknown>>;
+      return stacksPage(`Call stacks on ${worker}`, { [worker]: all[worker] ?? {} });
+    }),
+    "/info/call-stack/*.html": async ({ part }, signal) => {
       return stacksPage(
         `Call stack of ${part}`,
         await scheduler.callStacks(keysFromUserInput(part) as Key[], signal) as object,
       );
-    }),
-  };
+    },
+  });
 }
 
 function missing(what: string): Response {
@@ -171,16 +156,17 @@ function shownOf(count: number): Content {
 
 async function taskPage(
   scheduler: InfoScheduler,
-  { part, access }: RoutedRequest,
+  request: RoutedRequest,
   signal: AbortSignal,
 ): Promise<Response> {
+  const { part } = request;
   const keys = keysFromUserInput(part) as Key[];
   const story = await scheduler.request(
     { op: "get_story", keys_or_stimuli: keys },
     signal,
   ) as readonly StoryRow[];
   const key = keys.find((key) => scheduler.state.tasks.describe(key) !== undefined) ?? part as Key;
-  const task = scheduler.state.tasks.describe(key);
+  const task = scheduler.state.tasks.describe(key, errorReader(request));
   if (task === undefined && story.length === 0) return missing(`task ${part}`);
   const [why] = await scheduler.request({ op: "explain", keys: [key] }, signal) as readonly TaskExplanation[];
   const times = story.slice(-ROWS).map(([, from, to, , cause, time]) => {
@@ -190,7 +176,7 @@ async function taskPage(
     `Task ${keyText(key)}`,
     ROOT,
     markup`${task === undefined ? markup`<p>This task has been forgotten.</p>` : taskTable(task, why)}
-${task?.failure && includes(access, "submit") ? failureText(task.failure) : ""}
+${task?.failure ? failureText(task.failure) : ""}
 ${
       task === undefined ? "" : [
         markup`<h2>Dependencies</h2>${refsTable(task.dependencies)}`,
@@ -231,9 +217,13 @@ function failureText({ exception, culprit, worker }: TaskFailure): Content {
 <details><summary>Stack</summary><pre>${stack}</pre></details>`;
 }
 
-function exceptionsPage({ state }: InfoScheduler): Response {
-  const failed = state.tasks.latestFailures().map(failureText);
-  return htmlPage("Exceptions", ROOT, failed.length === 0 ? markup`<p>No task has failed.</p>` : failed);
+function exceptionsPage({ state }: InfoScheduler, caller: Caller): Response {
+  const failed = state.tasks.latestFailures(caller).map(failureText);
+  return htmlPage(
+    "Exceptions",
+    ROOT,
+    failed.length === 0 ? markup`<p>No task has failed whose error you may read.</p>` : failed,
+  );
 }
 
 /** Renders a log. `lines` holds `[level, text]` pairs, the latest first. */

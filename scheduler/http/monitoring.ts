@@ -5,13 +5,14 @@
  */
 
 import { EXPOSITION, exposition } from "../../comm/http/prometheus_format.ts";
-import { json, type Routes, text } from "../../comm/http/listener.ts";
-import { healthRoutes } from "../../comm/http/services.ts";
+import { json, type Routes, routesOf, text } from "../../comm/http/listener.ts";
+import { healthAnswers } from "../../comm/http/services.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/stimulus.ts";
+import { SCHEDULER_ROUTES } from "../../protocol/messages/requests/http_routes.ts";
 
 /** Milliseconds for which counts and metrics are cached, because collecting them scans every task. */
 const CACHE_MS = 1000;
@@ -33,51 +34,29 @@ export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
   const numbers = ttlCached(clock, CACHE_MS, (signal) => counts(scheduler, signal));
   const metrics = ttlCached(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
-  return {
-    ...healthRoutes(() => scheduler.whyNotReady()),
-    "/metrics": {
-      access: "observe",
-      answer: async () => new Response(await metrics(), { headers: { "content-type": EXPOSITION } }),
+  return routesOf(SCHEDULER_ROUTES, {
+    ...healthAnswers(() => scheduler.whyNotReady()),
+    "/metrics": async () => new Response(await metrics(), { headers: { "content-type": EXPOSITION } }),
+    "/json/index.html": () => {
+      const links = ["counts.json", "identity.json"].map((name) => `<li><a href="${name}">${name}</a>`);
+      const content = `<!doctype html><title>Index of JSON routes</title><ul>${links.join("")}</ul>`;
+      return new Response(content, { headers: { "content-type": "text/html; charset=utf-8" } });
     },
-    "/json/index.html": {
-      access: "observe",
-      answer: () => {
-        const links = ["counts.json", "identity.json"].map((name) => `<li><a href="${name}">${name}</a>`);
-        const content = `<!doctype html><title>Index of JSON routes</title><ul>${links.join("")}</ul>`;
-        return new Response(content, { headers: { "content-type": "text/html; charset=utf-8" } });
-      },
+    "/json/identity.json": () => json(scheduler.identity()),
+    "/json/counts.json": async () => json(await numbers()),
+    "/api/v1": () => text(200, "API V1"),
+    "/api/v1/get_workers": () => {
+      const workers = Object.entries(scheduler.identity().workers);
+      return json({
+        num_workers: workers.length,
+        workers: workers.map(([address, { name }]) => ({ name, address })),
+      });
     },
-    "/json/identity.json": { access: "observe", answer: () => json(scheduler.identity()) },
-    "/json/counts.json": {
-      access: "observe",
-      answer: async () => json(await numbers()),
-    },
-    "/api/v1": { access: "observe", answer: () => text(200, "API V1") },
-    "/api/v1/get_workers": {
-      access: "observe",
-      answer: () => {
-        const workers = Object.entries(scheduler.identity().workers);
-        return json({
-          num_workers: workers.length,
-          workers: workers.map(([address, { name }]) => ({ name, address })),
-        });
-      },
-    },
-    "/api/v1/adaptive_target": {
-      access: "observe",
-      answer: async (_, signal) => json({ workers: await wantedWorkers(scheduler, signal) }),
-    },
-    "/api/v1/check_idle": {
-      access: "observe",
-      answer: async (_, signal) =>
-        json({ idle_since: await scheduler.request({ op: "check_idle" }, signal) }),
-    },
-    "/api/v1/retire_workers": {
-      access: "administer",
-      method: "POST",
-      answer: async ({ body }) => json(await scheduler.retireWorkers(retirementOf(body))),
-    },
-  };
+    "/api/v1/adaptive_target": async (_, signal) => json({ workers: await wantedWorkers(scheduler, signal) }),
+    "/api/v1/check_idle": async (_, signal) =>
+      json({ idle_since: await scheduler.request({ op: "check_idle" }, signal) }),
+    "/api/v1/retire_workers": async ({ body }) => json(await scheduler.retireWorkers(retirementOf(body))),
+  });
 }
 
 /** Parses the body of a retire request: `{"n": 2}` or `{"workers": ["tls://…"]}`. */

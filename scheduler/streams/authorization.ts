@@ -14,8 +14,9 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
-import { includes } from "../../protocol/messages/types/access_grant.ts";
-import type { JobOwner } from "../state/model/job.ts";
+import type { CertifiedPeer } from "../../comm/rpc/access_guard.ts";
+import type { JobOwnership } from "../extensions/jobs/job_requests.ts";
+import { ADMINISTRATOR, type Caller, mayAccess } from "../state/model/ownership.ts";
 
 const peers = RateLimitedLog.warnings(getLogger("distributed.scheduler"));
 
@@ -124,25 +125,22 @@ export function checkMayLog(comm: Comm, topics: readonly string[], refusals: Ref
   throw refusal(comm, "log_event", reason, refusals);
 }
 
-/**
- * Checks that a peer may cancel a job, or report its exit code: it is the job's owner, or an administrator.
- *
- * @throws {Error} A `PermissionError`, if it is neither.
- */
-export function checkMayEndJob(
-  comm: Comm,
-  op: string,
-  id: string,
-  owner: JobOwner | null,
-  refusals: Refusals | undefined,
-): void {
-  const peer = comm.tls?.peer;
-  if (peer?.grant === undefined || peer.identity === owner?.identity) return;
-  if (includes(peer.grant.access, "administer")) return;
-  const reason =
-    `job ${id} belongs to ${owner === null ? "nobody" : `the certificate "${owner.name}"`}, and ` +
-    `the certificate "${peer.name}" needs "administer" access to cancel the jobs of others`;
-  throw refusal(comm, op, reason, refusals);
+/** Returns whom a connection or an HTTP request acts for. */
+export function callerOf({ tls }: Pick<CertifiedPeer, "tls">): Caller {
+  if (tls === undefined) return ADMINISTRATOR;
+  const { identity, grant } = tls.peer;
+  if (grant === undefined) return { identity, access: "administer" };
+  return { identity, access: grant.role === "client" ? grant.access : "observe" };
+}
+
+/** Returns why a peer may not change a job or read its output; undefined if it may. */
+export function jobRefusal(
+  peer: Pick<CertifiedPeer, "tls">,
+  { id, owner, owners }: JobOwnership,
+): string | undefined {
+  if (mayAccess(callerOf(peer), owners)) return undefined;
+  return `job ${id} belongs to ${owner === null ? "nobody" : `the certificate "${owner.name}"`}, and ` +
+    `the certificate "${peer.tls?.peer.name}" needs "administer" access for the jobs of others`;
 }
 
 /** Returns the hash of a secret, which the scheduler stores in its place. */

@@ -14,6 +14,7 @@ import { parseCertificate } from "../../security/x509/certificate.ts";
 import type { ProgramAccess, Submitter } from "../state/model/detached_job.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { proofOf } from "./authorization.ts";
+import { detachedIdentity } from "../state/model/ownership.ts";
 
 const OF_PROGRAMS: Grant = { role: "client", access: "submit" };
 
@@ -64,6 +65,7 @@ export class JobAccess {
     }
     // Otherwise a program could keep its submitter's rights after its job has been cancelled.
     if (op === "submit_job") return "a detached job can't submit another";
+    if (op === "cancel_job") return "a detached job can't cancel jobs";
     return mayUse(access, OF_PROGRAMS) ? undefined : 'a detached job has at most "submit" access';
   }
 
@@ -74,7 +76,7 @@ export class JobAccess {
     if (submitter !== null) {
       const { chain: _, ...peer } = submitter;
       // Not the submitter's identity, or the worker could plant tasks that the submitter would `replay`.
-      comm.actAs?.({ ...peer, identity: `job ${id}`, grant: OF_PROGRAMS });
+      comm.actAs?.({ ...peer, identity: detachedIdentity(id), grant: OF_PROGRAMS });
     }
     return true;
   }

@@ -22,12 +22,12 @@ import { workerStreamParts } from "../../protocol/messages/streams/worker_to_sch
 import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
-import { contactRefusal, proofOf } from "./authorization.ts";
+import { callerOf, contactRefusal, proofOf } from "./authorization.ts";
 import { contactFailure, withAdvice } from "../driver/reachability_check.ts";
 import type { Relay } from "../relay/relay.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./message_validation.ts";
-import { isReadOnly } from "../driver/read_only_redaction.ts";
+import type { ProgramTickets } from "./program_tickets.ts";
 import type { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peer_registry.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
@@ -54,6 +54,8 @@ export interface StreamsHost extends InboxHost {
   readonly commOptions: CommOptions;
   /** Reaches workers that can't be dialled. */
   readonly relay: Relay;
+  /** Checks the tickets of the clients of tasks; undefined without TLS. */
+  readonly tickets: ProgramTickets | undefined;
   /** Whether to check that workers are reachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Id of the scheduler: `Scheduler-<uuid>`. */
@@ -119,7 +121,7 @@ export class Streams {
     let [isRegistered, isBroken] = [false, false];
     try {
       const refusal = request.session === undefined
-        ? await this.#addClient(request, peer, seconds)
+        ? this.#host.tickets?.refusal(request, comm) ?? await this.#addClient(request, peer, seconds)
         : this.#resumeClient(request, request.session, peer);
       if (refusal !== undefined) return await this.#refuseClient(comm, refusal);
       isRegistered = true;
@@ -178,7 +180,7 @@ export class Streams {
       ...task !== undefined && { task },
       ...jobName !== undefined && { jobName },
       ...job !== undefined && { job },
-      ...isReadOnly(peer.comm) && { isReadOnly: true },
+      access: callerOf(peer.comm).access,
     } as const;
     const { refusal } = driver.ask<"add-client">(question);
     if (refusal !== undefined) return refusal;
@@ -201,7 +203,7 @@ export class Streams {
       client,
       proof: proofOf(secret),
       owner: ownerOf(peer.comm),
-      ...isReadOnly(peer.comm) && { isReadOnly: true },
+      access: callerOf(peer.comm).access,
     };
     return driver.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, lastHandled }) => {
       if (refusal !== undefined) return;
@@ -399,6 +401,10 @@ export class Streams {
 /** Returns the identity in a peer's certificate, which survives renewal; null without TLS. */
 function ownerOf(comm: Comm): string | null {
   return comm.tls?.peer.identity ?? null;
+}
+
+function isReadOnly(comm: Comm): boolean {
+  return callerOf(comm).access === "observe";
 }
 
 function hostGroupOf(comm: Comm): string {

@@ -288,13 +288,13 @@ Deno.test("The dashboard reports a rejected certificate", async () => {
   const worker = await browser.open(url, [security.tlsWorkerCert ?? "", security.tlsWorkerKey ?? ""]);
   assertMatch(
     await worker.page.locator("body").innerText(),
-    /The certificate "CN=worker,.*" lacks the access level "observe"/,
+    /the certificate "CN=worker,.*" is a worker, and this needs a client that may observe/,
   );
 
   const { page } = await browser.open(url, pairOf(security));
   await shows(page, "#status", ["Live"]);
   await openTab(page, "Log");
-  await page.getByText('lacks the access level "administer"').waitFor({ timeout: PATIENCE });
+  await page.getByText("needs a client that may administer").waitFor({ timeout: PATIENCE });
   await scheduler.reloadSecurity({ ...security, authorization: { rules: rules.slice(0, 2) } });
   await page.getByText(/Refused|no longer accepts the certificate/).waitFor({ timeout: PATIENCE });
 });

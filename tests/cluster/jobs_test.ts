@@ -66,7 +66,7 @@ Deno.test("A job's record has what its program did, also after a restart of the 
   await client.close({ cancel: true });
   await cluster.restart();
 
-  const job = await (await cluster.as("users", "bob")).get("etl");
+  const job = await (await cluster.as("users", "ada")).get("etl");
   assertEquals([job.state, job.owner], ["failed", "CN=ada,OU=users,O=test"]);
   assertEquals(nonZero(job.tasks), { done: 5, failed: 2, skipped: 1, cancelled: 1 });
   const parses = job.functions.find(({ name }) => name === "parse");

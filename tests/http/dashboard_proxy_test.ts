@@ -87,7 +87,7 @@ Deno.test("A client's dashboard needs no HTTP port, and has the access level of 
   ) {
     const [status, body] = await get(new URL(`dashboard/${path}.json`, link));
     assertEquals(status, 403);
-    assertStringIncludes(body, `lacks the access level "${level}"`);
+    assertStringIncludes(body, `needs a client that may ${level}`);
   }
   await client.close();
   await assertRejects(() => fetch(link), TypeError);

@@ -93,7 +93,7 @@ Deno.test("The dashboard enforces authorization: observers change nothing, and w
   assertMatch(await exchange(await visit(shown, "client"), get("/health")), /^HTTP\/1.1 200 /);
   assertMatch(
     await exchange(await visit(shown, "client"), retire),
-    /^HTTP\/1.1 403 .*lacks the access level "administer"/s,
+    /^HTTP\/1.1 403 .*needs a client that may administer/s,
   );
   assertMatch(await exchange(await visit(shown, "worker"), get("/health")), /^HTTP\/1.1 403 /);
 });

@@ -21,6 +21,7 @@ import { EndlessTasks, spins } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa, type TestCertificateOptions, type TestPair } from "../support/pki/pki.ts";
 import { RuledPki, RULES } from "../support/pki/authorization_rules.ts";
+import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 
 interface Ruled extends AsyncDisposable {
   readonly pki: RuledPki;
@@ -276,7 +277,7 @@ Deno.test("authorization hides the errors of other clients' tasks from an observ
     await using feed = await linkAs(cluster, unit);
     await feed.write({ op: "feed", setup: { progress: [failed.key] }, reply: false });
     const { status, exception } = await feed.read() as Readonly<Record<string, unknown>>;
-    assertEquals([status, exception !== null], ["error", maySee], unit);
+    assertEquals([status, decodeError(exception).message.includes("hunter2")], ["error", maySee], unit);
   }
 });
 

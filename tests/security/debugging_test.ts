@@ -93,7 +93,7 @@ Deno.test("Only a task's submitter replays it, and only its owner or an administ
     assertStringIncludes(await explain(huge.key, "admins"), "the arguments are too large");
   });
 
-  await t.step("the dashboard gives observers no error, output or input", async () => {
+  await t.step("the dashboard gives observers and other users no error, output or input", async () => {
     const loud = alice.with({ key: "loud" }).submit((card: string) => {
       // deno-lint-ignore no-console
       console.log(`${card}-printed`);
@@ -120,10 +120,10 @@ Deno.test("Only a task's submitter replays it, and only its owner or an administ
       }
       return leaks;
     };
-    const shared = ["tasks", "job"].map((one) => `${one}: secret-thrown`)
+    const own = ["tasks", "job"].map((one) => `${one}: secret-thrown`)
       .concat("output: secret-printed", "error: secret-thrown");
-    assertEquals(await leaksTo("users", "alice"), [...shared, "input: secret-thrown secret"]);
-    assertEquals(await leaksTo("users", "bob"), [...shared, "input: secret-thrown"]);
+    assertEquals(await leaksTo("users", "alice"), [...own, "input: secret-thrown secret"]);
+    assertEquals(await leaksTo("users", "bob"), []);
     assertEquals(await leaksTo("watchers"), []);
     loud.release();
   });

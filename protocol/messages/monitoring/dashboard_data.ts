@@ -242,8 +242,6 @@ export interface TaskSearch {
   readonly offset: number;
   /** Maximum number of rows. */
   readonly limit: number;
-  /** Whether the caller may read errors. */
-  readonly showsErrors: boolean;
 }
 
 /** A row of a {@linkcode TaskList}. */

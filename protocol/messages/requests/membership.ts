@@ -71,6 +71,8 @@ export interface RegisterClient {
    * each graph instead.
    */
   readonly task?: Key;
+  /** Not in Dask: the ticket that came with the client's task (`protocol/messages/types/programs.ts`). */
+  readonly ticket?: string;
   /** Not in Dask: the name of the client's job, should it submit tasks. */
   readonly job_name?: string;
 }
@@ -287,6 +289,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
   const journalReconnect = optional(message, "journal_reconnect", isSeconds);
   const session = optional(message, "session", isName);
   const task = optionalKey(message, "task");
+  const ticket = optional(message, "ticket", isName);
   const jobName = optional(message, "job_name", isName);
   return {
     op: "register-client",
@@ -297,6 +300,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
     ...journalReconnect !== undefined && { journal_reconnect: journalReconnect },
     ...session !== undefined && { session },
     ...task !== null && { task },
+    ...ticket !== undefined && { ticket },
     ...jobName !== undefined && { job_name: jobName },
   };
 }

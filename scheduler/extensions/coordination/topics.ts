@@ -10,7 +10,7 @@ import {
 } from "../../../protocol/messages/types/field_validators.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 import { MEMORY_RESTART_TOPIC } from "../../../protocol/messages/requests/nanny_operations.ts";
-import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import { CONSOLE_TOPIC, isTaskOutputTopic } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
@@ -20,6 +20,15 @@ import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
 import { kept } from "./request_helpers.ts";
+import {
+  ADMINISTRATOR,
+  type Caller,
+  callerOfClient,
+  mayAccess,
+  type Owners,
+  ownersOfJob,
+} from "../../state/model/ownership.ts";
+import { programOfTicket } from "../../../protocol/messages/types/programs.ts";
 
 /** A client's subscription to one topic. */
 interface Subscriber {
@@ -32,6 +41,8 @@ interface Subscriber {
 /** The topics of a scheduler. */
 export class Topics implements Extension {
   readonly #log = new TopicLog();
+  /** The owners of the events that are output of tasks. */
+  readonly #owners = new WeakMap<TopicEvent, Owners>();
   readonly #subscribers = new StringMap<string, Map<ClientState, Subscriber>>();
   readonly #subscriptions = new Map<ClientState, Set<string>>();
   /** Workers that forward all of their tasks' console output, because a client subscribed to it. */
@@ -55,8 +66,23 @@ export class Topics implements Extension {
       this.logEvent(m, topic, msg);
       return null;
     },
-    events: (_m, { topic }) => topic === null ? this.#log.all() : this.#log.of(topic),
+    events: (_m, { topic, caller = ADMINISTRATOR }) => {
+      if (topic !== null) return this.#eventsFor(caller, topic);
+      const topics = Object.keys(this.#log.all()).map((name) =>
+        [name, this.#eventsFor(caller, name)] as const
+      );
+      return Object.fromEntries(topics.filter(([, events]) => events.length > 0));
+    },
   };
+
+  #eventsFor(caller: Caller, topic: string): readonly TopicEvent[] {
+    const events = this.#log.of(topic);
+    return isTaskOutputTopic(topic) ? events.filter((event) => this.#mayRead(caller, event)) : events;
+  }
+
+  #mayRead(caller: Caller, output: TopicEvent): boolean {
+    return mayAccess(caller, this.#owners.get(output) ?? []);
+  }
 
   /** Handlers of clients' messages, by operation. */
   readonly clientStream: ExtensionHandlers = {
@@ -82,7 +108,7 @@ export class Topics implements Extension {
       const isBack = before !== undefined && before.reconnects < cs.reconnects;
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
-      for (const event of this.#log.of(topic).slice(-missed)) {
+      for (const event of this.#eventsFor(callerOfClient(m, cs), topic).slice(-missed)) {
         m.outbox.sendToClient(cs, { op: "event", topic, event });
       }
     },
@@ -104,13 +130,15 @@ export class Topics implements Extension {
   /** Passes the console output of tasks on to its subscribers, if there are any. */
   outputArrived(m: SchedulerMachine, { address }: WorkerState, message: TaskOutput | ProgramOutput): void {
     if (message.op !== "task-output" || !this.#subscribers.has(CONSOLE_TOPIC)) return;
+    const job = m.features.jobs.ofProgram(programOfTicket(message.program));
+    const owners = job === undefined ? [] : ownersOfJob(job);
     for (const [i, { key, attempt, level, text }] of message.lines.entries()) {
       const source = { key: key === null ? "" : keyText(key), attempt, worker: address };
       if (i === 0 && message.dropped > 0) {
         const notice = `(${message.dropped} more lines of console output were dropped)`;
-        this.logEvent(m, [CONSOLE_TOPIC], { ...source, level: "warning", text: notice });
+        this.logEvent(m, [CONSOLE_TOPIC], { ...source, level: "warning", text: notice }, owners);
       }
-      this.logEvent(m, [CONSOLE_TOPIC], { ...source, level, text });
+      this.logEvent(m, [CONSOLE_TOPIC], { ...source, level, text }, owners);
     }
   }
 
@@ -147,12 +175,14 @@ export class Topics implements Extension {
     for (const [topic, due] of this.#cleanups) this.#cleanups.set(topic, due - seconds);
   }
 
-  /** Adds an event to topics, and sends it to their subscribers. */
-  logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown): void {
+  /** Adds an event to topics, and sends it to their subscribers. Output of tasks is for its `owners`. */
+  logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown, owners?: Owners): void {
     const event: TopicEvent = [m.now, kept(msg)];
+    if (owners !== undefined) this.#owners.set(event, owners);
     this.#log.add(topics, event);
     for (const topic of topics) {
       for (const [cs, subscriber] of this.#subscribers.get(topic) ?? []) {
+        if (isTaskOutputTopic(topic) && !this.#mayRead(callerOfClient(m, cs), event)) continue;
         subscriber.events++;
         if (subscriber.reconnects === cs.reconnects) m.outbox.sendToClient(cs, { op: "event", topic, event });
       }

@@ -22,6 +22,7 @@ import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_list.ts";
 import { resolveKey, taskError, taskPage } from "./task_page.ts";
 import { DEPARTURES } from "../../../protocol/messages/monitoring/worker_departure.ts";
+import { ADMINISTRATOR } from "../../state/model/ownership.ts";
 
 /** Maximum number of workers that are listed after they have left. */
 const DEPARTED_MAX = 20;
@@ -52,9 +53,9 @@ export class Dashboard implements Extension {
     picture: (m) => this.#moment(m),
     cluster_summary: (m): Present => ({ ...clusterSummary(m, this.#blocks), departed: this.#departed }),
     task_graph: (m) => taskGraph(m, this.#graphItems),
-    task_list: (m, { search }) => taskList(m, search),
+    task_list: (m, { search, caller = ADMINISTRATOR }) => taskList(m, search, caller),
     task_page: (m, { key }) => taskPage(m, resolveKey(m, key), this.#runs),
-    task_error: (m, { key }) => taskError(m, resolveKey(m, key)),
+    task_error: (m, { key, caller = ADMINISTRATOR }) => taskError(m, resolveKey(m, key), caller),
   };
 
   /** Records a task's last run. */

@@ -19,6 +19,8 @@ import {
   updateGraph,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { TaskStreamBlocks } from "./task_stream_blocks.ts";
+import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
+import { ADMINISTRATOR } from "../../state/model/ownership.ts";
 
 const picture = (fixture: ExtensionFixture) => ({
   moment: fixture.askItself({ op: "picture" }) as Moment,
@@ -42,10 +44,10 @@ function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false,
   fixture.handle({ op: "worker-messages", worker: A, messages: [{ ...message, startstops } as never] });
 }
 
-function search(fixture: ExtensionFixture, given: Partial<TaskSearch>): TaskList {
+function search(fixture: ExtensionFixture, given: Partial<TaskSearch>, caller = ADMINISTRATOR): TaskList {
   const any = { text: "", state: "", job: "", function: "", worker: "", neededBy: "", needs: "" };
-  const search = { ...any, offset: 0, limit: 100, showsErrors: true, ...given };
-  return fixture.askItself({ op: "task_list", search }) as TaskList;
+  const search = { ...any, offset: 0, limit: 100, ...given };
+  return fixture.askItself({ op: "task_list", search, caller }) as TaskList;
 }
 
 Deno.test("Dashboard records the runs since the last snapshot, from the first snapshot on", () => {
@@ -285,11 +287,11 @@ Deno.test("Dashboard shows a failure before and after its task is forgotten, and
   end(fixture, "load-1", 6, true);
   const key = "load-1" as Key;
   for (const state of ["erred", null]) {
-    const rows = (showsErrors: boolean) =>
-      search(fixture, { state: "erred", showsErrors }).tasks.map(({ key, worker, error }) => {
+    const rows = (access: ClientAccess) =>
+      search(fixture, { state: "erred" }, { identity: "", access }).tasks.map(({ key, worker, error }) => {
         return [key, worker, error.split(":")[0]];
       });
-    assertEquals([rows(true), rows(false)], [[[key, A, "Error"]], [[key, A, ""]]]);
+    assertEquals([rows("administer"), rows("observe")], [[[key, A, "Error"]], [[key, A, ""]]]);
     const { explanation, hasFailed, run, jobs } = fixture.askItself({ op: "task_page", key }) as TaskPage;
     assertEquals([explanation.state, hasFailed, run, jobs.length], [
       state,

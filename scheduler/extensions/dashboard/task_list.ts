@@ -14,6 +14,7 @@ import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { resolveKey } from "./task_page.ts";
+import { type Caller, failuresFor, mayAccess, ownersOfError } from "../../state/model/ownership.ts";
 
 /** Maximum number of keys that a search compares with its text, so that it does not block the scheduler. */
 const SCANNED_MAX = 100_000;
@@ -21,8 +22,8 @@ const SCANNED_MAX = 100_000;
 const ERROR_MAX = 200;
 
 /** Returns a page of the matching tasks. A search for `erred` also finds the failures that jobs recorded. */
-export function taskList(m: SchedulerMachine, search: TaskSearch): TaskList {
-  const { text, offset, limit, showsErrors } = search;
+export function taskList(m: SchedulerMachine, search: TaskSearch, caller: Caller): TaskList {
+  const { text, offset, limit } = search;
   const tasks: ListedTask[] = [];
   let total = 0;
   const isOnPage = () => ++total > offset && tasks.length < limit;
@@ -32,7 +33,7 @@ export function taskList(m: SchedulerMachine, search: TaskSearch): TaskList {
   const sources = candidates(m, search);
   // A whole key is found even beyond `SCANNED_MAX`.
   const named = sources === undefined ? m.tasks.get(resolveKey(m, text as Key)) : undefined;
-  if (named !== undefined && passes(named) && isOnPage()) tasks.push(rowOf(m, named, showsErrors));
+  if (named !== undefined && passes(named) && isOnPage()) tasks.push(rowOf(m, named, caller));
   let scanned = 0;
   for (const source of sources ?? [m.tasks.values()]) {
     for (const ts of source) {
@@ -40,13 +41,13 @@ export function taskList(m: SchedulerMachine, search: TaskSearch): TaskList {
       if (ts === named || !passes(ts)) continue;
       if (text !== "" && scanned++ === SCANNED_MAX) return { tasks, total, isPart: true };
       if ((text === "" || hasText(ts.key, ts.group.label)) && isOnPage()) {
-        tasks.push(rowOf(m, ts, showsErrors));
+        tasks.push(rowOf(m, ts, caller));
       }
     }
   }
   if (search.state !== "erred" || sources !== undefined) return { tasks, total, isPart: false };
-  for (const failure of forgottenFailures(m, search)) {
-    if (hasText(failure.key, failure.function) && isOnPage()) tasks.push(recordedRow(failure, showsErrors));
+  for (const failure of forgottenFailures(m, search, caller)) {
+    if (hasText(failure.key, failure.function) && isOnPage()) tasks.push(recordedRow(failure));
   }
   return { tasks, total, isPart: false };
 }
@@ -74,23 +75,23 @@ function filterOf(m: SchedulerMachine, search: TaskSearch): (ts: TaskState) => b
 /**
  * Returns the recorded failures of a search's job and function whose tasks are forgotten, newest job first.
  */
-function forgottenFailures(m: SchedulerMachine, search: TaskSearch): JobFailure[] {
+function forgottenFailures(m: SchedulerMachine, search: TaskSearch, caller: Caller): JobFailure[] {
   const jobs = search.job === ""
     ? [...m.features.jobs.values()].reverse()
     : [m.features.jobs.find(search.job)];
-  return jobs.flatMap((job) => job?.failures ?? []).filter((failure) =>
+  return jobs.flatMap((job) => job === undefined ? [] : failuresFor(job, caller)).filter((failure) =>
     !m.tasks.has(failure.key) && (search.function === "" || failure.function === search.function)
   );
 }
 
-function rowOf(m: SchedulerMachine, ts: TaskState, showsErrors: boolean): ListedTask {
+function rowOf(m: SchedulerMachine, ts: TaskState, caller: Caller): ListedTask {
   const { key, failure } = ts;
   const [holder] = ts.whoHas;
   const failedOn = failure?.culprit === key ? failure.worker : undefined;
   let error = "";
   if (failure !== null && failure.culprit !== key) {
     error = `Its dependency ${keyText(failure.culprit)} failed`;
-  } else if (failure !== null && showsErrors) {
+  } else if (failure !== null && mayAccess(caller, ownersOfError(m, ts))) {
     const { name, message } = decodeError(failure.exception);
     error = `${name}: ${message}`;
   }
@@ -106,8 +107,8 @@ function rowOf(m: SchedulerMachine, ts: TaskState, showsErrors: boolean): Listed
   };
 }
 
-function recordedRow({ key, function: name, worker, error }: JobFailure, showsErrors: boolean): ListedTask {
-  const line = showsErrors ? firstLine(error ?? "") : "";
+function recordedRow({ key, function: name, worker, error }: JobFailure): ListedTask {
+  const line = firstLine(error ?? "");
   return { key, text: keyText(key), function: name, state: "erred", worker, nbytes: -1, error: line };
 }
 

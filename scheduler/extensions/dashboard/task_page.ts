@@ -16,6 +16,13 @@ import { jobsOf } from "../../state/features/jobs/task_counts.ts";
 import type { Job } from "../../state/model/job.ts";
 import { locatedError } from "../functions/source_positions.ts";
 import { explain } from "../introspection/explain.ts";
+import {
+  type Caller,
+  ERROR_WITHHELD,
+  mayAccess,
+  ownersOfError,
+  ownersOfJob,
+} from "../../state/model/ownership.ts";
 
 /** Maximum number of dependencies, and of dependents, that are listed. */
 const RELATED_MAX = 50;
@@ -32,10 +39,15 @@ export function resolveKey(m: SchedulerMachine, written: Key): Key {
 }
 
 /** Returns a task's error, or the text that its job's record has of it; null if there is none. */
-export function taskError(m: SchedulerMachine, key: Key): RemoteErrorInfo | string | null {
+export function taskError(m: SchedulerMachine, key: Key, caller: Caller): RemoteErrorInfo | string | null {
   const ts = m.tasks.get(key);
-  if (ts === undefined) return recordOf(m, key)?.failure?.error ?? null;
-  return ts.failure === null ? null : locatedError(m, ts.failure);
+  if (ts !== undefined) {
+    if (ts.failure === null) return null;
+    return mayAccess(caller, ownersOfError(m, ts)) ? locatedError(m, ts.failure) : ERROR_WITHHELD;
+  }
+  const record = recordOf(m, key);
+  if (record?.failure === undefined) return null;
+  return mayAccess(caller, ownersOfJob(record.job)) ? record.failure.error : ERROR_WITHHELD;
 }
 
 /** Returns the newest job whose record lists a task, with what it says of the task. */

@@ -5,6 +5,8 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Exposure, State, type TaskState } from "../../state/model/task_state.ts";
 import { FAILURES_MAX } from "./failed_inputs.ts";
+import { type Caller, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
+import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 
 const KEPT = `The scheduler keeps the inputs of ${FAILURES_MAX} failed tasks of a job, up to a size limit, ` +
   "while their workers live. To be sure of an input, hold its Future";
@@ -19,17 +21,21 @@ export function whyNoCall(ts: TaskState): string | undefined {
 /**
  * Says why a client may not have a task's call; undefined if it may. The call has code that the client will
  * run, so no access level replaces the certificate, and neither does wanting the same key.
- *
- * @param identity That of the client's certificate; empty without TLS.
  */
-export function whyRefused(ts: TaskState, identity: string, toRun: boolean): string | undefined {
+export function whyRefused(
+  m: SchedulerMachine,
+  ts: TaskState,
+  caller: Caller,
+  toRun: boolean,
+): string | undefined {
   const noCall = whyNoCall(ts);
   if (noCall !== undefined) return noCall;
   if (ts.submitterIdentity === null) {
     return "the scheduler does not know whose code it is: a Python client submitted it, " +
       "or the journal of an earlier release had it";
   }
-  if (ts.submitterIdentity !== identity) {
+  // The tasks of all users may share a certificate, so that alone proves too little.
+  if (ts.submitterIdentity !== caller.identity || !mayAccess(caller, ownersOfTask(m, ts))) {
     return "it was submitted with another certificate, or by a detached job. Equal pure calls share the task of the first caller";
   }
   if (toRun && ts.annotations["permissions"] !== undefined) {

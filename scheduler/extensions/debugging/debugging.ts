@@ -16,6 +16,7 @@ import { hasValue, inputGone, inputPositions, sourcesOf, whyRefused } from "./ca
 import { FailedInputs } from "./failed_inputs.ts";
 import { failureFacts } from "./failure_facts.ts";
 import { Holds } from "./holds.ts";
+import { ADMINISTRATOR, type Caller } from "../../state/model/ownership.ts";
 
 const UNKNOWN = "the scheduler does not know it. A task is forgotten once its Futures and those of its " +
   "dependents are released, as they are when their program ends";
@@ -56,8 +57,8 @@ export class Debugging implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    failure_facts: failureFacts,
-    borrow_call: (m, request, ask) => this.#lend(m, request, ask),
+    failure_facts: (m, { key, caller = ADMINISTRATOR }) => failureFacts(m, key, caller),
+    borrow_call: (m, request, ask) => this.#lend(m, request, request.caller ?? ADMINISTRATOR, ask),
     return_call: (m, { id }) => this.#endLoan(m, id),
   };
 
@@ -87,11 +88,11 @@ export class Debugging implements Extension {
     }
   }
 
-  #lend(m: SchedulerMachine, { key, identity, toRun }: BorrowCall, ask: number): unknown {
+  #lend(m: SchedulerMachine, { key, toRun }: BorrowCall, caller: Caller, ask: number): unknown {
     const named = m.tasks.get(resolveKey(m, key));
     const ts = named?.failure ? culpritOf(m, named.failure) : named;
     if (ts === undefined) return refusal(named?.failure?.culprit ?? key, UNKNOWN);
-    const reason = whyRefused(ts, identity, toRun);
+    const reason = whyRefused(m, ts, caller, toRun);
     if (reason !== undefined) return refusal(ts.key, reason);
     const sources = sourcesOf(ts);
     if ("code" in sources) return sources;

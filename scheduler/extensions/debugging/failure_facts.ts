@@ -9,7 +9,6 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import type { NativeSpec, TaskArguments } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { errorText } from "../../../protocol/values/errors/error_text.ts";
-import type { AskFailure } from "../../state/model/extension_requests.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { isNamed } from "../../state/placement/constraints.ts";
@@ -17,6 +16,7 @@ import { culpritOf } from "../../state/dispatch/task_messages.ts";
 import { resolveKey } from "../dashboard/task_page.ts";
 import { locatedError } from "../functions/source_positions.ts";
 import { changedSince, inputPositions, whyNoCall } from "./call_access.ts";
+import { type Caller, failureFor, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
 
 /** Maximum bytes that a preview decodes of a task's own arguments, and again of its inputs. */
 const BYTES_MAX = 4 * 2 ** 20;
@@ -32,7 +32,7 @@ export interface PreviewPlan extends Pick<PreviewRequest, "layout" | "positions"
   readonly inputs: readonly { readonly key: Key; readonly isFetched: boolean; readonly text: string }[];
 }
 
-/** The answer to {@linkcode AskFailure}. */
+/** The answer to `failure_facts`. */
 export interface FailureFacts {
   /** Key of the task that raised the error, as users see it. */
   readonly key: string;
@@ -45,14 +45,14 @@ export interface FailureFacts {
 }
 
 /** Describes the failure of a task; null if it has none. Nothing is recomputed for the preview. */
-export function failureFacts(m: SchedulerMachine, request: AskFailure): FailureFacts | null {
-  const failure = m.tasks.get(resolveKey(m, request.key))?.failure ?? null;
+export function failureFacts(m: SchedulerMachine, key: Key, caller: Caller): FailureFacts | null {
+  const named = m.tasks.get(resolveKey(m, key));
+  const failure = named === undefined ? null : failureFor(m, named, caller);
   if (failure === null) return null;
   const facts = { key: keyText(failure.culprit), index: null, error: errorText(locatedError(m, failure)) };
   const ts = culpritOf(m, failure);
   if (ts === undefined) return { ...facts, preview: "the scheduler has forgotten that task" };
-  const owner = m.features.jobs.ofTask(ts)?.owner?.identity ?? ts.submitterIdentity;
-  const preview = request.isAdministrator || request.identity === owner
+  const preview = mayAccess(caller, ownersOfTask(m, ts))
     ? whyNoCall(ts) ?? planPreview(m, ts)
     : "only the job's owner and administrators may see it";
   return { ...facts, index: ts.mapIndex < 0 ? null : ts.mapIndex, preview };

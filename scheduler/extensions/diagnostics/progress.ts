@@ -17,6 +17,7 @@ import { type BeginProgress, RequestError } from "../../state/model/extension_re
 import type { ErrorPayload } from "../../state/model/task_details.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { taskName } from "../../../protocol/messages/types/key_split.ts";
+import { ADMINISTRATOR, type Caller, failureFor } from "../../state/model/ownership.ts";
 
 /** The state of a progress bar. If tasks are grouped, the counts are maps by group name. */
 export interface ProgressReport {
@@ -65,6 +66,8 @@ interface Watch {
   /** The failures of named tasks so far, if the bar goes on after them. */
   readonly errors: End[];
   end: End | null;
+  /** Who reads the reports. */
+  readonly caller: Caller;
   /** Id of the request that waits for the outcome. */
   waiter: number | null;
 }
@@ -132,7 +135,7 @@ export class Progress implements Extension {
 }
 
 function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginProgress): Watch {
-  const { complete, by, toTheEnd = false } = request;
+  const { complete, by, toTheEnd = false, caller = ADMINISTRATOR } = request;
   const { found, failed } = needed(tasks, complete);
   const open = complete ? needed(tasks, false) : { found: new Set(found), failed };
   const left = open.found;
@@ -162,6 +165,7 @@ function begin(m: SchedulerMachine, tasks: readonly TaskState[], request: BeginP
     open: toTheEnd ? new Set(tasks.filter((ts) => left.has(ts))) : null,
     errors: [],
     end: null,
+    caller,
     waiter: null,
   };
   for (const ts of found) {
@@ -209,7 +213,11 @@ function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
     if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
     const culprit = m.tasks.get(ts.failure?.culprit ?? ts.key) ?? ts;
     const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;
-    noteEnd(m, watch, ts, { status: "error", key, exception: ts.failure?.exception ?? null });
+    noteEnd(m, watch, ts, {
+      status: "error",
+      key,
+      exception: failureFor(m, ts, watch.caller)?.exception ?? null,
+    });
   } else if (ts.state === State.MEMORY) {
     const group = watch.groups.get(ts) ?? "";
     if (watch.left.delete(ts)) watch.remaining[group] = (watch.remaining[group] ?? 0) - 1;

@@ -9,6 +9,7 @@ import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/request_helpers.ts";
+import { ADMINISTRATOR, mayAccess, type Owners, submittersOf } from "../../state/model/ownership.ts";
 
 /** Maximum number of `startstops` entries per record. */
 const STEPS_MAX = 100;
@@ -30,6 +31,8 @@ export class TaskStream implements Extension {
   readonly #capacity: number;
   /** The ring buffer: record number `i` is at index `i % capacity`. */
   readonly #records: TaskRecord[] = [];
+  /** The owners of the error in each record that has one. */
+  readonly #owners = new WeakMap<TaskRecord, Owners>();
   /** Number of records so far. */
   #count = 0;
   #isOn = false;
@@ -41,27 +44,26 @@ export class TaskStream implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    get_task_stream: (m, { start, stop, count, start_index: first, stop_index: end }) => {
+    get_task_stream: (m, { start, stop, count, start_index: first, stop_index: end, caller }) => {
       this.#isOn = true;
-      if (first !== null) return this.#between(first, end ?? this.#count);
+      const between = (from: number, to: number) => this.#between(from, to, caller);
+      if (first !== null) return between(first, end ?? this.#count);
       const from = start === null ? null : this.#after(timeOf(m, start));
       const to = stop === null ? null : this.#after(timeOf(m, stop));
-      if (count === null || (from !== null && to !== null)) {
-        return this.#between(from ?? 0, to ?? this.#count);
-      }
+      if (count === null || (from !== null && to !== null)) return between(from ?? 0, to ?? this.#count);
       return from === null
-        ? this.#between((to ?? this.#count) - count, to ?? this.#count)
-        : this.#between(from, from + count);
+        ? between((to ?? this.#count) - count, to ?? this.#count)
+        : between(from, from + count);
     },
     get_task_stream_index: () => {
       this.#isOn = true;
       return this.#count;
     },
-    runs_since: (_m, { from, most }): NewRuns => {
+    runs_since: (_m, { from, most, caller }): NewRuns => {
       this.#isOn = true;
       const next = this.#count;
       if (from === null) return { runs: [], missed: 0, next };
-      const runs = this.#between(Math.max(from, next - (most ?? Infinity)), next);
+      const runs = this.#between(Math.max(from, next - (most ?? Infinity)), next, caller);
       return { runs, missed: Math.max(next - from, 0) - runs.length, next };
     },
   };
@@ -87,15 +89,18 @@ export class TaskStream implements Extension {
         metadata: kept(message.metadata ?? {}),
       }
       : { ...run, status: "error", exception_text: textOf(message.exception_text) };
+    if (record.status === "error") this.#owners.set(record, submittersOf(m, ts).flat());
     this.#records[this.#count++ % this.#capacity] = record;
   }
 
   /** Returns the records from number `from` up to but excluding `to`, except those that were overwritten. */
-  #between(from: number, to: number): TaskRecord[] {
+  #between(from: number, to: number, caller = ADMINISTRATOR): TaskRecord[] {
     const found: TaskRecord[] = [];
     for (let i = Math.max(from, this.#count - this.#records.length); i < Math.min(to, this.#count); i++) {
       const record = this.#records[i % this.#capacity];
-      if (record !== undefined) found.push(record);
+      if (record === undefined) continue;
+      const owners = this.#owners.get(record);
+      found.push(owners === undefined || mayAccess(caller, owners) ? record : withoutError(record));
     }
     return found;
   }
@@ -113,6 +118,10 @@ export class TaskStream implements Extension {
     }
     return left;
   }
+}
+
+function withoutError({ exception_text: _, ...run }: TaskRecord): TaskRecord {
+  return run;
 }
 
 function textOf(text: unknown): string {

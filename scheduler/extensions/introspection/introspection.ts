@@ -24,6 +24,7 @@ import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_sc
 import { poolOf } from "../../state/model/task_classification.ts";
 import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../state/placement/constraints.ts";
+import { ADMINISTRATOR, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
 
 /** Default `target_duration` of `adaptive_target`: seconds within which all work should be done. */
 const TARGET_SECONDS = 5;
@@ -83,9 +84,14 @@ export class Introspection implements Extension {
     similar_keys: (m, { text }) => similarKeys(m.tasks.keys(), text),
     get_error_cause: (m, { keys }) =>
       keys.map((key) => m.tasks.get(key)?.failure?.culprit).find(Boolean) ?? null,
-    get_runspec: (m, { key }) => {
-      const spec = m.tasks.get(key)?.runSpec ?? null;
-      if (spec === null) throw new RequestError("KeyError", keyText(key));
+    get_runspec: (m, { key, caller = ADMINISTRATOR }) => {
+      const ts = m.tasks.get(key);
+      const spec = ts?.runSpec ?? null;
+      if (ts === undefined || spec === null) throw new RequestError("KeyError", keyText(key));
+      if (!mayAccess(caller, ownersOfTask(m, ts))) {
+        const text = `Only its owner and administrators may read the inputs of task ${keyText(key)}`;
+        throw new RequestError("PermissionError", text);
+      }
       if (!isNative(spec)) return spec;
       throw new RequestError("ValueError", `Task ${keyText(key)} is not a Python task`);
     },

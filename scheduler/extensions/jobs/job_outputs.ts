@@ -16,6 +16,7 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import { findJob } from "./job_requests.ts";
 import { OutputBuffer } from "./output_buffer.ts";
+import { programOfTicket } from "../../../protocol/messages/types/programs.ts";
 
 /** Maximum size of the output of all jobs. Beyond it, the largest output loses its oldest lines. */
 export const TOTAL_SIZE_MAX = 20 * OUTPUT_SIZE_MAX;
@@ -107,7 +108,7 @@ function writerOf(
   ws: WorkerState,
   message: TaskOutput | ProgramOutput,
 ): Job | undefined {
-  if (message.op === "task-output") return m.features.jobs.ofProgram(message.program);
+  if (message.op === "task-output") return m.features.jobs.ofProgram(programOfTicket(message.program));
   const job = m.features.jobs.find(message.job);
   return job?.worker === ws.name ? job : undefined;
 }

@@ -1,11 +1,17 @@
 /** Answers the requests that list, show and cancel jobs. The scheduler's shell checks the caller's access. */
 
-import type { JobList } from "../../../protocol/messages/monitoring/jobs.ts";
+import type { JobList, JobRecord } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import type { Job } from "../../state/model/job.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { cancelJob } from "./cancel_job.ts";
+import { ADMINISTRATOR, failuresFor, type Owners, ownersOfJob } from "../../state/model/ownership.ts";
+
+/** The answer to `job_owner`. */
+export interface JobOwnership extends Pick<Job, "id" | "owner"> {
+  readonly owners: Owners;
+}
 
 /** The requests about jobs. */
 export class JobRequests implements Extension {
@@ -16,10 +22,13 @@ export class JobRequests implements Extension {
       jobs.sort((a, b) => Number(b.ended === null) - Number(a.ended === null) || b.number - a.number);
       return { jobs: jobs.slice(offset, offset + limit).map((job) => job.summary()), total: jobs.length };
     },
-    get_job: (m, { job }) => findJob(m, job).record(),
-    job_owner: (m, { job }) => {
-      const { id, owner } = findJob(m, job);
-      return { id, owner };
+    get_job: (m, { job: text, caller = ADMINISTRATOR }): JobRecord => {
+      const job = findJob(m, text);
+      return { ...job.record(), failures: failuresFor(job, caller) };
+    },
+    job_owner: (m, { job: text }): JobOwnership => {
+      const job = findJob(m, text);
+      return { id: job.id, owner: job.owner, owners: ownersOfJob(job) };
     },
     report_exit: (m, { job, code }) => {
       m.features.jobs.noteLateExitCode(findJob(m, job), code);

@@ -8,7 +8,12 @@ import {
 } from "../../../protocol/messages/streams/pending_work.ts";
 import { PendingWorkTable } from "../../../protocol/messages/streams/pending_work_table.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
-import { isTaskClient, type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
+import {
+  isTaskClient,
+  type ProgramId,
+  programOf,
+  programOfTicket,
+} from "../../../protocol/messages/types/programs.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
@@ -26,7 +31,7 @@ export class PendingWorkReports implements Extension {
   }
 
   pendingWorkChanged(m: SchedulerMachine, ws: WorkerState, message: PendingWorkChanged): void {
-    const change = this.#table.update(ws, message);
+    const change = this.#table.update(ws, { ...message, program: programOfTicket(message.program) });
     if (change !== undefined) this.#passOn(m, change);
   }
 

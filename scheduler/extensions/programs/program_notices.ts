@@ -23,13 +23,13 @@ export class ProgramNotices implements Extension {
     const told = this.#told.get(program);
     if (told?.has(ws) === true || !m.clients.has(program as string as ClientId)) return;
     this.#told.set(program, (told ?? new Set<WorkerState>()).add(ws));
-    m.outbox.sendToWorker(ws, { op: "program-joined", program });
+    m.outbox.sendToWorker(ws, { op: "program-joined", program: m.ticketOf(program) });
   }
 
   /** Ends a program with its first client. A client that may still reconnect has not left. */
   clientLeft(m: SchedulerMachine, { id }: ClientState): void {
     for (const ws of this.#told.get(id) ?? []) {
-      m.outbox.sendToWorker(ws, { op: "program-left", program: programOf(id) });
+      m.outbox.sendToWorker(ws, { op: "program-left", program: m.ticketOf(programOf(id)) });
     }
     this.#told.delete(id);
   }

@@ -17,6 +17,7 @@ import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { callerOfClient, failureFor } from "../model/ownership.ts";
 
 const NO_INPUTS: readonly Input[] = [];
 
@@ -58,7 +59,7 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     span_id: m.spans.of(ts)?.id ?? null,
     inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
     inline_result: ts.whoWants.size > 0 || mayBeInlined(m, ts),
-    program: ts.submitter === null ? undefined : programOf(ts.submitter),
+    program: ts.submitter === null ? undefined : m.ticketOf(programOf(ts.submitter)),
   };
   if (ws.pool.runtime === "python") m.outbox.sendToWorker(ws, forPython(command, m.now));
   else m.outbox.sendToWorker(ws, withHistory(command, ts));
@@ -183,10 +184,11 @@ export function markIfUncommitted(m: SchedulerMachine, ts: TaskState, cs: Client
   journal.clientChanged(cs); // the client must learn of the next commit that succeeds
 }
 
-/** Returns the report that a task failed (`task-erred`). */
-export function erredReport(m: SchedulerMachine, ts: TaskState): ClientReport {
+/** Returns the report that a task failed (`task-erred`), with the error if the client may read it. */
+export function erredReport(m: SchedulerMachine, ts: TaskState, cs: ClientState): ClientReport {
   assertTask(ts.failure !== null, ts, "is erred, but has no recorded failure");
-  const { exception, traceback, worker = null, attempt = 1 } = ts.failure;
+  const shown = failureFor(m, ts, callerOfClient(m, cs)) as TaskFailure;
+  const { exception, traceback, worker = null, attempt = 1 } = shown;
   const index = culpritOf(m, ts.failure)?.mapIndex ?? -1;
   const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt, ...index >= 0 && { index } };
   return { op: "task-erred", key: ts.key, exception, traceback, blame };
@@ -228,7 +230,7 @@ export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState):
     const hasChoice = ts.whoHas.size > 1 && !ts.isActor;
     m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
-    m.outbox.sendToClient(cs, erredReport(m, ts));
+    m.outbox.sendToClient(cs, erredReport(m, ts, cs));
   } else if (ts.isDeferred) {
     m.outbox.sendToClient(cs, { op: "key-finished", key: ts.key });
   }

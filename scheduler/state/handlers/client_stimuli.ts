@@ -3,7 +3,7 @@
  * `stimulus_cancel`, …).
  */
 
-import { isTaskClient, nameOf } from "../../../protocol/messages/types/programs.ts";
+import { isTaskClient, nameOf, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import { assert } from "../../../internal/assert.ts";
 import type { CancelKeys } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -16,15 +16,29 @@ import { State, type TaskState } from "../model/task_state.ts";
 import { noteSeen } from "../transitions/lost_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
 import { KEPT_INPUTS } from "../model/kept_inputs.ts";
+import {
+  callerOfClient,
+  mayAccess,
+  mayHaveOpened,
+  ownersOfClient,
+  ownersOfJob,
+  submittersOf,
+} from "../model/ownership.ts";
 
 const UNKNOWN_KEY = "unknown key";
 const RESTARTED = "the cluster was restarted";
 
 /** Registers a client, unless its name is taken. */
 export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
-  const { ask, client, session, task, isReadOnly = false } = stimulus;
+  const { ask, client, session, task, access = "administer" } = stimulus;
   if (m.clients.has(client) || client === KEPT_INPUTS) {
     const refusal = `Cannot register client "${client}": a client with that name is already registered`;
+    return m.answer(ask, { op: "add-client", refusal });
+  }
+  // A client chooses its id. With that of an earlier program, it would get the output of the remaining tasks.
+  const earlier = m.features.jobs.ofProgram(client as string as ProgramId);
+  if (earlier && !mayAccess({ identity: stimulus.owner?.identity ?? "", access }, ownersOfJob(earlier))) {
+    const refusal = `Cannot register client "${client}": that name belongs to a job of another user`;
     return m.answer(ask, { op: "add-client", refusal });
   }
   const job = stimulus.job && m.features.jobs.find(stimulus.job);
@@ -34,13 +48,13 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
     return m.answer(ask, { op: "add-client", refusal });
   }
   const cs = new ClientState(client, m.now, session);
-  cs.isReadOnly = isReadOnly;
+  cs.access = access;
   cs.jobName = stimulus.jobName ?? nameOf(client) ?? cs.jobName; // Python sends no `job_name`
   cs.owner = stimulus.owner ?? null;
   cs.plainDetails.submitterIdentity = cs.owner?.identity ?? "";
   cs.openedBy = task ?? null;
   const parent = task === undefined ? undefined : m.tasks.get(task);
-  if (parent !== undefined) m.features.fairShare.giveLead(cs, parent);
+  if (parent !== undefined && mayHaveOpened(parent, client)) m.features.fairShare.giveLead(cs, parent);
   m.clients.set(client, cs);
   if (job !== undefined) m.features.jobs.attach(job, cs);
   m.journal?.clientChanged(cs);
@@ -199,8 +213,8 @@ function areAlike(left: CancelKeys, right: CancelKeys): boolean {
 
 /**
  * Cancels keys: the client no longer wants them, nor any task that depends on them. With `force`, they are
- * cancelled for all clients. Each affected client is notified; for a dependent task, the notice names the
- * cancelled input.
+ * cancelled for all clients of the same owner, and by an administrator for all clients. Each affected client
+ * is notified; for a dependent task, the notice names the cancelled input.
  *
  * In Dask, without `force` a task that another client wants is not cancelled, and its dependents are kept for
  * the sender, too. Here the outcome for one client does not depend on what other clients want.
@@ -213,7 +227,7 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
   const named = new Set(message.keys.flatMap((key) => m.tasks.get(key) ?? []));
   for (const [ts, input] of withInputs(named)) {
     for (const wanter of ts.whoWants) {
-      if (wanter !== cs && !message.force) continue;
+      if (wanter !== cs && !(force && mayCancelFor(m, cs, wanter, ts))) continue;
       const byInput = cancelled.get(wanter) ?? new Map<TaskState | undefined, Key[]>();
       cancelled.set(wanter, byInput);
       const keys = byInput.get(input);
@@ -249,6 +263,12 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
     m.outbox.confirm(cs);
     m.journal?.hurry(cs);
   };
+}
+
+/** Whether a client may cancel another's interest in a task. A dataset or the like has no owner. */
+function mayCancelFor(m: SchedulerMachine, cs: ClientState, wanter: ClientState, ts: TaskState): boolean {
+  const affected = wanter.isInternal ? submittersOf(m, ts) : [ownersOfClient(m, wanter)];
+  return affected.every((owners) => mayAccess(callerOfClient(m, cs), owners));
 }
 
 /** Returns the reason for a task that a cancellation names or, with `input`, for a dependent of that. */

@@ -19,6 +19,7 @@ import { type ErrorPayload, TaskDetails } from "../model/task_details.ts";
 import { bytesOfArguments, type TaskState } from "../model/task_state.ts";
 import type { Place } from "../model/feature_hooks.ts";
 import type { GraphsWait } from "../model/stimulus.ts";
+import { callerOfClient, mayAccess, ownersOfTask } from "../model/ownership.ts";
 
 /** Records how many of a client's graphs are waiting for a Python worker, and their keys. */
 export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
@@ -41,7 +42,8 @@ export function noteGraphs(m: SchedulerMachine, stimulus: GraphsWait): void {
 }
 
 /** Registers the tasks that the client asked for, and their dependencies. */
-export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
+export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, given: PythonGraph): void {
+  const graph = { ...given, submittingTask: parentOf(m, cs, given.submittingTask) };
   const rows = new StringMap(graph.rows.map((row) => [row.key, row]));
   const found = m.features.jobs.refusal(cs) ?? m.journal?.refusal ?? admittedKeys(m, cs, graph.keys, rows);
   if (typeof found === "string") {
@@ -86,6 +88,17 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   startTasks(m, cs, { created, known });
   settlePromises(m, graph.keys);
   logGraph(m, cs, { status: "OK", metrics: { tasks: found.size, new_tasks: created.length } });
+}
+
+/**
+ * Returns the task that a graph names as its parent, if the client may add to that task's job; else null.
+ * Python has no tickets. A Python worker's own client shows the worker's certificate, so it connects only
+ * without rules, as an administrator.
+ */
+function parentOf(m: SchedulerMachine, cs: ClientState, key: Key | null): Key | null {
+  const ts = key === null ? undefined : m.tasks.get(key);
+  if (ts === undefined) return key;
+  return mayAccess(callerOfClient(m, cs), ownersOfTask(m, ts)) ? key : null;
 }
 
 /** Counts the results of a graph that gets no tasks as failures of its job. */

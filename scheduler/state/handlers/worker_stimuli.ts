@@ -45,11 +45,25 @@ import { noteSeen } from "../transitions/lost_results.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 import { scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { type Owners, ownersOfTask } from "../model/ownership.ts";
+import { isTaskOutputTopic } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 
 /** Passes a worker's event on to the subscribers of its topics. */
 export function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent): void {
+  const owners = topic.some(isTaskOutputTopic) ? ownersOfAllTasks(m, ws) : undefined;
   const isOwn = topic.length === 1 && topic[0] === ws.address;
-  m.extensions.logEvent(m, topic, isOwn ? msg : withWorker(msg, ws));
+  m.extensions.logEvent(m, topic, isOwn ? msg : withWorker(msg, ws), owners);
+}
+
+/** Returns who owns all tasks on a worker. What a Python task prints does not name the task. */
+function ownersOfAllTasks(m: SchedulerMachine, ws: WorkerState): Owners {
+  let common: Owners | undefined;
+  for (const ts of ws.processing) {
+    const owners = ownersOfTask(m, ts);
+    common = common?.filter((owner) => owners.includes(owner)) ?? owners;
+    if (common.length === 0) break;
+  }
+  return common ?? [];
 }
 
 function withWorker(msg: unknown, { address }: WorkerState): unknown {

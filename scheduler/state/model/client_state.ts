@@ -7,6 +7,7 @@ import { Members } from "../../../internal/collections/compact_sets.ts";
 import type { JobOwner } from "./job.ts";
 import { TaskDetails } from "./task_details.ts";
 import { WantedTasks } from "./task_collections.ts";
+import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
 
 /** The credentials with which a client resumes its session on a new connection. */
 export interface ClientSession {
@@ -72,8 +73,8 @@ export class ClientState {
   owner: JobOwner | null = null;
   /** Key of the task that opened the client; null for other clients, and after a restart. */
   openedBy: Key | null = null;
-  /** Whether the client has read-only access. */
-  isReadOnly = false;
+  /** What its certificate allows; everything without TLS or rules. */
+  access: ClientAccess = "administer";
   /** Whether this is an internal client that only keeps tasks alive, as for a dataset. It emits no events. */
   isInternal = false;
   /** Whether the client was removed. */
@@ -88,6 +89,11 @@ export class ClientState {
     this.plainDetails = new TaskDetails(id);
     this.session = session;
     this.lastSeen = now;
+  }
+
+  /** Whether the client may only observe. */
+  get isReadOnly(): boolean {
+    return this.access === "observe";
   }
 
   /**

@@ -29,6 +29,7 @@ import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 import type { StoredFacts } from "./journal_facts.ts";
 import type { Check } from "./feature_hooks.ts";
+import type { Owners } from "./ownership.ts";
 
 /** Maximum number of keys listed in an event. Events are kept even after their tasks are forgotten. */
 export const EVENT_KEYS_MAX = 1000;
@@ -68,7 +69,7 @@ export interface Extension {
   /** Handlers of requests, by operation. */
   readonly requests?: RequestHandlers;
   /** A worker, a task or the scheduler logged an event for the subscribers of these topics. */
-  logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown): void;
+  logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown, owners?: Owners): void;
   /** A worker sent console output of a job. */
   outputArrived?(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void;
   /** The rows of a task's steps have changed by these numbers. */
@@ -241,8 +242,8 @@ export class Extensions {
     m.refuse(ask, new RequestError("RuntimeError", `No extension of this scheduler answers "${request.op}"`));
   }
 
-  logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown): void {
-    for (const extension of this.#all) extension.logEvent?.(m, topics, msg);
+  logEvent(m: SchedulerMachine, topics: readonly string[], msg: unknown, owners?: Owners): void {
+    for (const extension of this.#all) extension.logEvent?.(m, topics, msg, owners);
   }
 
   outputArrived(m: SchedulerMachine, ws: WorkerState, message: TaskOutput | ProgramOutput): void {

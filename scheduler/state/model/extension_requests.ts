@@ -9,6 +9,7 @@ import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { JOB_REQUESTS } from "../../../protocol/messages/requests/jobs.ts";
 import type { TaskSearch } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { DetachedJobRequest } from "./detached_job.ts";
+import type { Caller } from "./ownership.ts";
 
 /**
  * Starts tracking the progress of some tasks and their dependencies. Only the scheduler's own I/O layer sends
@@ -25,6 +26,8 @@ export interface BeginProgress {
   readonly by: Grouping | null;
   /** Whether to go on after a failure, until all of `keys` have ended. Default: false. */
   readonly toTheEnd?: boolean;
+  /** Who reads the reports. Default: the scheduler itself. */
+  readonly caller?: Caller;
 }
 
 /** Reads the progress counts, or stops tracking them. */
@@ -69,8 +72,8 @@ export interface AskSemaphores {
 }
 
 /**
- * A request about jobs. `job_owner` answers with a job's `id` and `owner`, for the check of access before
- * `cancel_job`. `by` is the name in the caller's certificate; empty without TLS.
+ * A request about jobs. `job_owner` answers with a job's `id`, `owner` and `owners`, for the check of
+ * access. `by` is the name in the caller's certificate; empty without TLS.
  */
 export type JobRequest =
   | ReturnType<typeof JOB_REQUESTS["list_jobs" | "get_job" | "get_job_output" | "report_exit"]["request"]>
@@ -91,8 +94,6 @@ export interface BorrowCall {
   readonly op: "borrow_call";
   /** Key of the task, or of a dependent that has inherited its error. */
   readonly key: Key;
-  /** Identity of the caller's certificate; empty without TLS. */
-  readonly identity: string;
   /** Whether the caller will run the function. */
   readonly toRun: boolean;
 }
@@ -106,15 +107,18 @@ export interface ReturnCall {
 }
 
 /** Asks for the error of a task, and for how to get a preview of its input. */
-export interface AskFailure extends Pick<BorrowCall, "key" | "identity"> {
+export interface AskFailure extends Pick<BorrowCall, "key"> {
   /** Operation name. */
   readonly op: "failure_facts";
-  /** Whether the caller has `administer` access. */
-  readonly isAdministrator: boolean;
 }
 
 /** A request that an extension answers. */
-export type ExtensionRequest =
+export type ExtensionRequest = OwnRequest & {
+  /** The peer that asks, if the answer can contain output, errors or inputs. Default: the scheduler. */
+  readonly caller?: Caller;
+};
+
+type OwnRequest =
   | AskFailure
   | BorrowCall
   | ReturnCall
@@ -140,6 +144,7 @@ export class RequestError extends Error {
       | "CancelledError"
       | "KeyError"
       | "OSError"
+      | "PermissionError"
       | "RuntimeError"
       | "TimeoutError"
       | "TypeError"

@@ -272,6 +272,8 @@ export type Marker = Readonly<Record<never, never>>;
 /** For each kind of fact, the parts of its id and its value. */
 export interface FactKinds {
   "scheduler": [id: [], value: SchedulerFact];
+  /** The key that signs the tickets of programs. Only a scheduler with TLS has one. */
+  "ticket-key": [id: [], value: { key: Uint8Array }];
   "client": [id: [client: ClientId], value: ClientFact];
   /** The reply to the last request in a slot that must not be handled twice. */
   "reply": [id: [client: ClientId, slot: number], value: { number: number; reply: unknown }];
@@ -332,6 +334,7 @@ export type FactKind = keyof FactKinds;
 export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
   {
     "scheduler": true,
+    "ticket-key": true,
     "client": true,
     "reply": true,
     "worker": true,

@@ -94,6 +94,8 @@ export interface MachineOptions {
   readonly manyInputs?: number;
   /** Encodes an error that the scheduler raises for a task. Default: its message. */
   readonly encodeError?: (error: Error) => ErrorPayload;
+  /** Returns the ticket by which workers know a program. Default: its id. */
+  readonly ticketOf?: (program: ProgramId) => ProgramId;
 }
 
 /** An optional callback to run after the transitions that a stimulus recommended. */
@@ -125,6 +127,8 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   readonly pipelineDepth: number;
   readonly manyInputs: number;
   readonly encodeError: (error: Error) => ErrorPayload;
+  /** Returns the ticket by which workers know a program. No client may learn it. */
+  readonly ticketOf: (program: ProgramId) => ProgramId;
 
   /** The built-in features. */
   readonly features: Features;
@@ -229,6 +233,7 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
     this.pipelineDepth = options.pipelineDepth ?? 0;
     this.manyInputs = options.manyInputs ?? Infinity;
     this.encodeError = options.encodeError ?? ((error) => error.message);
+    this.ticketOf = options.ticketOf ?? ((program) => program);
     this.failures = new RecentFailures(options.failuresKept ?? 100);
     this.story = new Story(STATE_NAMES, options.transitionLogLength ?? 16384);
     this.features = makeFeatures(this);

@@ -25,6 +25,7 @@ import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { JobOwner } from "./job.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
+import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
 
 /** A client registers. The answer has a refusal if it was not registered. */
 export interface AddClient {
@@ -44,8 +45,8 @@ export interface AddClient {
   readonly job?: JobId;
   /** The client's certificate. Default: none, without TLS. */
   readonly owner?: JobOwner;
-  /** Whether the client has read-only access. Default: false. */
-  readonly isReadOnly?: boolean;
+  /** What its certificate allows. Default: `administer`. */
+  readonly access?: ClientAccess;
 }
 
 /** A client's connection broke without a graceful close. */
@@ -68,8 +69,8 @@ export interface ResumeClient {
   readonly proof: string;
   /** Identity in the peer's certificate; null without TLS. */
   readonly owner: string | null;
-  /** Whether the client has read-only access on the new connection. Default: false. */
-  readonly isReadOnly?: boolean;
+  /** What the certificate of the new connection allows. Default: `administer`. */
+  readonly access?: ClientAccess;
 }
 
 /** A client left: all keys that it wanted are released. */

@@ -178,7 +178,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.whoHas.size === 0, "A failing task has holders");
   ts.setState(State.ERRED);
   ts.isDeferred = false;
-  m.failures.add(ts);
+  m.failures.add(m, ts);
   for (const dts of ts.dependents.list) {
     const isFinished = dts.whoHas.size > 0 || dts.hasOnlyCopy ||
       (dts.isDeferred && dts.state === State.RELEASED);
@@ -189,7 +189,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
     const isOut = dts.state === State.RELEASED || dts.state === State.ERRED;
     if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
   }
-  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(m, ts));
+  for (const cs of ts.whoWants.list) m.outbox.sendToClient(cs, erredReport(m, ts, cs));
   m.features.taskMemory.keepError(ts);
 }
 
@@ -213,7 +213,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.whoHas.size === 0, "A task that failed on its worker has holders");
   ts.setState(State.ERRED);
   ts.isDeferred = false;
-  m.failures.add(ts);
+  m.failures.add(m, ts);
   m.features.fairShare.ended(ts);
   if (ts.failure.culprit === ts.key) m.extensions.taskFailed(m, ts);
   for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
@@ -222,7 +222,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
     if (!dts.needed && dts.state !== State.ERRED) m.recommendations.add(dts, State.RELEASED);
   }
   ts.clearWaiters();
-  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(m, ts));
+  for (const cs of ts.whoWants.list) m.outbox.sendToClient(cs, erredReport(m, ts, cs));
   m.features.taskMemory.keepError(ts);
 }
 

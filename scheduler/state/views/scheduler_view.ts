@@ -11,6 +11,7 @@ import { type MonitoringCounts, monitoringCounts } from "./monitoring_counts.ts"
 import { type SchedulerSnapshot, snapshot } from "./snapshot.ts";
 import { TaskQueries } from "./task_queries.ts";
 import { WorkerQueries } from "./worker_queries.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 
 /** Read-only access to a state machine. */
 export class SchedulerView {
@@ -40,6 +41,11 @@ export class SchedulerView {
   /** Why new work is refused, while the journal can't be written. */
   get journalRefusal(): string | undefined {
     return this.#m.journal?.refusal;
+  }
+
+  /** Returns the ticket by which workers know a program. */
+  ticketOf(program: ProgramId): ProgramId {
+    return this.#m.ticketOf(program);
   }
 
   /** Returns the counts of workers and tasks for monitoring. */

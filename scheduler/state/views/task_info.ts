@@ -5,6 +5,7 @@ import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
+import { type Caller, failureFor } from "../model/ownership.ts";
 
 /** Maximum number of tasks or clients in each list. */
 const LISTED = 100;
@@ -45,12 +46,12 @@ export interface TaskDescription {
 }
 
 /** Describes a task; undefined if there is none with this key. */
-export function describeTask(m: SchedulerMachine, key: Key): TaskDescription | undefined {
+export function describeTask(m: SchedulerMachine, key: Key, caller: Caller): TaskDescription | undefined {
   const ts = m.tasks.get(key);
-  return ts && descriptionOf(ts);
+  return ts && descriptionOf(ts, failureFor(m, ts, caller));
 }
 
-function descriptionOf(ts: TaskState): TaskDescription {
+function descriptionOf(ts: TaskState, failure: TaskFailure | null): TaskDescription {
   return {
     key: ts.key,
     state: ts.stateName,
@@ -65,7 +66,7 @@ function descriptionOf(ts: TaskState): TaskDescription {
     resources: ts.resources,
     retries: ts.retries,
     suspicious: ts.suspicious,
-    failure: ts.failure,
+    failure,
   };
 }
 

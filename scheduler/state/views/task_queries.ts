@@ -10,6 +10,8 @@ import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type StateName } from "../model/task_state.ts";
 import { describeTask, type TaskDescription } from "./task_info.ts";
+import { ADMINISTRATOR, type Caller, recordFor } from "../model/ownership.ts";
+import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 
 /** Read-only access to the tasks of a state machine. */
 export class TaskQueries {
@@ -97,15 +99,20 @@ export class TaskQueries {
   }
 
   /** Returns information about a task; undefined if it is not known. */
-  describe(key: Key): TaskDescription | undefined {
-    return describeTask(this.#m, key);
+  describe(key: Key, caller: Caller = ADMINISTRATOR): TaskDescription | undefined {
+    return describeTask(this.#m, key, caller);
   }
 
   /**
    * Returns the most recent task errors, newest first, including those of tasks that were since forgotten.
    */
-  latestFailures(): TaskFailure[] {
-    return this.#m.failures.list();
+  latestFailures(caller: Caller = ADMINISTRATOR): TaskFailure[] {
+    return this.#m.failures.list(caller);
+  }
+
+  /** Returns the value of a variable or queue as the caller may read it. */
+  recordFor(record: SharedRecord, caller: Caller): SharedRecord {
+    return recordFor(this.#m, record, caller);
   }
 
   /** Returns the number of tasks in each state, by the name of the tasks (`get_task_prefix_states`). */

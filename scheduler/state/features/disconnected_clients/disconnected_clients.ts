@@ -74,12 +74,12 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
    * Resumes the session of a client that reconnects, possibly before its old connection was seen to break.
    * The refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
    */
-  resume({ ask, client, proof, owner, isReadOnly = false }: ResumeClient): void {
+  resume({ ask, client, proof, owner, access = "administer" }: ResumeClient): void {
     const m = this.#m;
     const cs = m.clients.get(client);
     const session = cs?.session ?? null;
     // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
-    const isDemoted = isReadOnly && cs?.isReadOnly === false;
+    const isDemoted = access === "observe" && cs?.isReadOnly === false;
     if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
       const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
       return m.answer(ask, { op: "resume-client", lastHandled: 0, refusal });
@@ -89,7 +89,7 @@ export class DisconnectedClients implements DisconnectedClientHooks, Feature, It
     for (const ts of cs.wantsWhat) this.suspended.touch(ts);
     cs.lastSeen = m.now;
     cs.reconnects++;
-    cs.isReadOnly = isReadOnly;
+    cs.access = access;
     // Rewind to the last completely handled message. The client sends all later messages again.
     cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
     m.answer(ask, { op: "resume-client", lastHandled: cs.lastComplete });

@@ -22,6 +22,7 @@ import { JobRegistry } from "./job_registry.ts";
 import { addFailure, addRun, removeFailure, rewriteErrors } from "./notable_tasks.ts";
 import { addToJob, RowCounts } from "./row_counts.ts";
 import { counterAfter, counterIn, firstCounter, jobsOf, validateCounts } from "./task_counts.ts";
+import { mayHaveOpened } from "../../model/ownership.ts";
 
 const DISCONNECTED = "its program disconnected without closing its client";
 const SHUT_DOWN = "the cluster was shut down while its program was connected";
@@ -42,11 +43,17 @@ export class Jobs implements JobHooks, Feature {
   }
 
   of(cs: ClientState): Job | undefined { // hot: per graph
-    return cs.isInternal ? undefined : this.#ofParent(cs.openedBy) ?? this.ofProgram(programOf(cs.id));
+    const parent = this.#openerOf(cs);
+    return cs.isInternal ? undefined : (parent && jobsOf(parent)[0]) ?? this.ofProgram(programOf(cs.id));
   }
 
-  #ofParent(key: Key | null): Job | undefined {
-    const parent = key === null ? undefined : this.#m.tasks.get(key);
+  #openerOf({ id, openedBy }: ClientState): TaskState | undefined {
+    const parent = openedBy === null ? undefined : this.#m.tasks.get(openedBy);
+    return parent !== undefined && mayHaveOpened(parent, id) ? parent : undefined;
+  }
+
+  #ofParent(key: Key): Job | undefined {
+    const parent = this.#m.tasks.get(key);
     return parent && jobsOf(parent)[0];
   }
 
@@ -113,8 +120,7 @@ export class Jobs implements JobHooks, Feature {
     const job = this.of(cs);
     if (job?.state !== "cancelled" || !(isTaskClient(cs.id) || this.#runBy(cs) === job)) return undefined;
     // A task that still runs is needed by another job, and so are the tasks that it submits.
-    const parent = cs.openedBy === null ? undefined : this.#m.tasks.get(cs.openedBy);
-    return parent?.state === State.PROCESSING ? undefined : `its job was ${job.reason}`;
+    return this.#openerOf(cs)?.state === State.PROCESSING ? undefined : `its job was ${job.reason}`;
   }
 
   reportCancellation(cs: ClientState): void {

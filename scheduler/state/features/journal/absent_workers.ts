@@ -38,7 +38,7 @@ export function listExpectations(m: SchedulerMachine, ws: WorkerState, frees: nu
     const runs = assigned.slice(i, i + KEYS_PER_MESSAGE).map(({ key, runId }) => [key, runId] as const);
     send({ op: "still-assigned", runs });
   }
-  send({ op: "rejoined", frees, programs: m.programs });
+  send({ op: "rejoined", frees, programs: m.programs.map(m.ticketOf) });
 }
 
 /**

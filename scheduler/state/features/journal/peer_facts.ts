@@ -48,6 +48,7 @@ export function restoreClients(m: JournaledMachine, facts: StoredFacts, grace = 
     const cs = new ClientState(client, m.now, { proof, owner, host, seconds, isJournaled: true });
     cs.jobName = jobName ?? cs.jobName;
     cs.owner = owner === null ? null : { name: ownerName, identity: owner };
+    if (owner !== null) cs.access = "submit"; // until it reconnects, and shows its certificate
     cs.plainDetails.submitterIdentity = owner ?? "";
     cs.lastHandled = cs.lastAcknowledged = handled;
     cs.lastComplete = cs.lastDurable = handled;

@@ -109,7 +109,7 @@ function restoreResult(m: JournaledMachine, ts: TaskState, addresses: readonly A
 function fail(m: JournaledMachine, ts: TaskState, failure: TaskFailure): void {
   ts.failure = failure;
   ts.setState(State.ERRED);
-  m.failures.add(ts);
+  m.failures.add(m, ts);
 }
 
 function restoreAssignments(m: JournaledMachine, { tasks, progress }: RestoredPage): void {
