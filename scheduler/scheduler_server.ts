@@ -183,7 +183,9 @@ export class SchedulerServer {
     });
     this.#state = machine.view;
     this.#credentials = new Credentials(commOptions.context);
+    const backlogs = new SendQueueLimits(settings.limits);
     const relay = this.#relay = new Relay({
+      backlogs,
       workers: this.#state.workers,
       peers: this.#peers,
       commOptions,
@@ -265,7 +267,7 @@ export class SchedulerServer {
       ...shared,
       machines: this.#machines,
       tickets,
-      backlogs: new SendQueueLimits(settings.limits),
+      backlogs,
       platform,
       commOptions,
       log,
@@ -274,6 +276,7 @@ export class SchedulerServer {
       clientTtl: settings.clientTtl,
       journaledClientTtl: settings.journaledClientTtl,
       address: () => this.#listener?.contactAddress ?? "" as Address,
+      contactAddress: () => this.#contact,
       workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
       joining,
     });

@@ -26,7 +26,7 @@ import { tooLarge } from "../protocol/framing/message_limits.ts";
 import { errorReply } from "../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../protocol/msgpack/serialized.ts";
 import { toInline } from "../protocol/values/payload_kinds.ts";
-import { payloadForPython } from "../protocol/values/python_payloads.ts";
+import { payloadForPython, readableForPython } from "../protocol/values/python_payloads.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
 import type { DetachedJobs } from "./jobs/detached_jobs.ts";
 import type { Diagnostics } from "./monitoring/diagnostics.ts";
@@ -274,15 +274,9 @@ class DataServer {
   }
 }
 
-/**
- * Converts results for a Python peer. A single result that Python can't deserialize would fail the whole
- * request, so such results are left out. If all of the `asked` results are unreadable, they are sent anyway,
- * so that the peer gets the error.
- */
+/** Converts results for a Python peer, which has asked for `asked` results. */
 function resultsForPython(results: Held["values"], asked: number): Held["values"] {
-  const all = results.map(([key, value]) => [key, payloadForPython(value)] as const);
-  const readable = all.filter(([, { header }]) => header["serializer"] !== "error");
-  return all.length - readable.length === asked ? all : readable;
+  return readableForPython(results.map(([key, value]) => [key, payloadForPython(value)] as const), asked);
 }
 
 /**

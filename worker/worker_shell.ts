@@ -14,7 +14,8 @@ import { messageOf } from "../internal/errors.ts";
 import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import { isRelayed } from "../protocol/messages/types/address.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { isRelayed, VIA_SCHEDULER } from "../protocol/messages/types/address.ts";
 import type { ClusterTrust } from "../protocol/messages/requests/joining.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/monitoring/cluster_info.ts";
@@ -281,7 +282,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         getData: (worker, keys, signal) =>
           getDataInParts(keys, (some) => {
             const request = { keys: some, who: this.address };
-            return this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
+            return worker === VIA_SCHEDULER
+              ? this.#pool.call(this.scheduler.address, SCHEDULER_OPERATIONS.get_data, request, signal)
+              : this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
           }),
       },
       stream: {

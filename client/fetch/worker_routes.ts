@@ -7,7 +7,7 @@
 import { CommTimeoutError } from "../../comm/core/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { isRelayed } from "../../protocol/messages/types/address.ts";
+import { isRelayed, VIA_SCHEDULER } from "../../protocol/messages/types/address.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Latency } from "../../comm/rpc/latency.ts";
@@ -93,6 +93,7 @@ export class WorkerRoutes {
 
   /** Whether to dial a worker. While none is reachable, this occasionally probes one in the background. */
   shouldDial(worker: Address): boolean { // hot: per result
+    if (worker === VIA_SCHEDULER) return false;
     if (!this.isCutOff) return true;
     if (isRelayed(worker)) return this.#parts.mayDial !== false;
     this.#probe(worker);
@@ -120,7 +121,7 @@ export class WorkerRoutes {
    */
   relaysWhileProbing(nbytes: number, worker: Address): boolean {
     if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES || isRelayed(worker)) return false;
-    this.#probe(worker);
+    if (worker !== VIA_SCHEDULER) this.#probe(worker);
     return true;
   }
 

@@ -139,10 +139,8 @@ export interface Comm extends AsyncDisposable {
    * Forwards everything between this comm and `other`, with back-pressure and without decoding it, until
    * either closes. Then closes both. Never rejects. Neither may have a read pending. Absent for in-process
    * comms.
-   *
-   * @param onForwarded Called with the number of bytes of each chunk.
    */
-  splice?(other: Comm, onForwarded?: (bytes: number) => void): Promise<void>;
+  splice?(other: Comm, watcher?: SpliceWatcher): Promise<void>;
   /**
    * Returns a comm that continues this connection with the peer at the far end of the relay, beginning with
    * requests. Only that comm may be used afterwards. Absent for in-process comms.
@@ -160,6 +158,16 @@ export interface Comm extends AsyncDisposable {
    * Drops the connection immediately. Pending reads and writes reject, with `reason` if given. Idempotent.
    */
   abort(reason?: CommClosed): void;
+}
+
+/** Observes and bounds what {@linkcode Comm.splice} holds in memory. */
+export interface SpliceWatcher {
+  /** Size in bytes beyond which the flow-control window of a channel does not grow. */
+  readonly windowBytes: number;
+  /** Called with the number of bytes of each chunk. */
+  onForwarded(bytes: number): void;
+  /** Called when the number of bytes that wait for the peer of `to` changes. It may abort both comms. */
+  onQueued(to: Comm, bytes: number): void;
 }
 
 /** The peer at the far end of a relayed connection. */

@@ -23,7 +23,7 @@ import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { Multiplexer } from "../transport/multiplexer.ts";
-import type { Channels, Comm, HandshakeInfo, HandshakeStamp, RelayedPeer } from "./comm.ts";
+import type { Channels, Comm, HandshakeInfo, HandshakeStamp, RelayedPeer, SpliceWatcher } from "./comm.ts";
 import type { PeerCertificate, TlsInfo } from "../../security/tls_session_info.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { CommClosed } from "./errors.ts";
@@ -351,17 +351,18 @@ class StreamComm implements Comm {
     return comm;
   }
 
-  async splice(other: Comm, onForwarded?: (bytes: number) => void): Promise<void> {
+  async splice(other: Comm, watcher?: SpliceWatcher): Promise<void> {
     if (!(other instanceof StreamComm)) return [this, other].forEach((comm) => comm.abort());
-    await Promise.all([this.#forwardTo(other, onForwarded), other.#forwardTo(this, onForwarded)]);
+    await Promise.all([this.#forwardTo(other, watcher), other.#forwardTo(this, watcher)]);
   }
 
-  async #forwardTo(other: StreamComm, onForwarded?: (bytes: number) => void): Promise<void> {
+  async #forwardTo(other: StreamComm, watcher: SpliceWatcher | undefined): Promise<void> {
     try {
       this.#checkIdle("relaying");
+      if (watcher) this.#stream.watchUnread?.(watcher.windowBytes, (bytes) => watcher.onQueued(other, bytes));
       for (let chunk = await this.#stream.read(); chunk !== null; chunk = await this.#stream.read()) {
         this.#receivedBytes += chunk.byteLength;
-        onForwarded?.(chunk.byteLength);
+        watcher?.onForwarded(chunk.byteLength);
         await other.#send([chunk]);
       }
       await other.close();

@@ -62,6 +62,11 @@ export interface ByteStream {
    * probes the connection breaks. Absent if the transport cannot do this.
    */
   sendKeepAliveProbe?(): void;
+  /**
+   * Keeps the flow-control window at most at `windowBytes`, though never below its initial size, and reports
+   * the number of unread bytes whenever it changes. Absent if the operating system holds unread bytes.
+   */
+  watchUnread?(windowBytes: number, onUnread: (bytes: number) => void): void;
   /** Drops the connection immediately; pending reads and writes reject. Idempotent. */
   abort(): void;
 }

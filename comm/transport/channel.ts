@@ -55,6 +55,8 @@ export class Channel implements ByteStream {
   #credit = WINDOW_BYTES;
   /** The window of the peer's data. */
   #window = WINDOW_BYTES;
+  #windowMax = WINDOW_MAX_BYTES;
+  #onUnread: ((bytes: number) => void) | undefined = undefined;
   /** Number of bytes that were read since the window was last adapted. */
   #keptUpBytes = 0;
   /** Whether the reader has waited for data since the last credit. */
@@ -101,7 +103,13 @@ export class Channel implements ByteStream {
     return (this.#reader = Promise.withResolvers()).promise;
   }
 
+  watchUnread(windowBytes: number, onUnread: (bytes: number) => void): void {
+    this.#windowMax = Math.min(Math.max(Math.floor(windowBytes), this.#window), WINDOW_MAX_BYTES);
+    this.#onUnread = onUnread;
+  }
+
   #consume(chunk: Uint8Array): Uint8Array {
+    if (this.#error === undefined) this.#onUnread?.(this.#unread.length);
     this.#freed += chunk.length;
     if (this.#hasCreditToGive) this.#host.onReady(this);
     return chunk;
@@ -180,7 +188,7 @@ export class Channel implements ByteStream {
       this.#window = Math.max(before - this.#freed, WINDOW_BYTES);
       this.#keptUpBytes = 0;
     } else if (this.#hasWaited) {
-      this.#window = Math.min(before + this.#keptUpBytes, 2 * before, WINDOW_MAX_BYTES);
+      this.#window = Math.min(before + this.#keptUpBytes, 2 * before, this.#windowMax);
       this.#keptUpBytes = 0;
     }
     this.#hasWaited = false;
@@ -219,7 +227,7 @@ export class Channel implements ByteStream {
     }
     this.#store(bytes);
     const chunk = this.#reader && this.#unread.shift();
-    if (chunk === undefined) return;
+    if (chunk === undefined) return this.#onUnread?.(this.#unread.length);
     this.#reader?.resolve(this.#consume(chunk));
     this.#reader = undefined;
   }

@@ -111,6 +111,7 @@ Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", ()
     "close": "OSAws",
     "actor_execute": "SA",
     "gather": "SA",
+    "get_data": "w",
     "dashboard": "OSA",
     "get_task_prefix_states": "OSA",
     "list_jobs": "OSA",

@@ -69,3 +69,16 @@ function picklePayload(described: unknown): Serialized {
 function isContainer(byte: number): boolean {
   return (byte >= 0x80 && byte < 0xa0) || (byte >= 0xdc && byte < 0xe0);
 }
+
+/**
+ * Chooses among results that were converted for Python. A single one that Python can't deserialize would fail
+ * the whole request, so such results are left out. If all of the `asked` results are unreadable, they are
+ * sent anyway, so that the peer gets the error.
+ */
+export function readableForPython<Result extends readonly [key: string, value: Serialized]>(
+  results: readonly Result[],
+  asked: number,
+): readonly Result[] {
+  const readable = results.filter(([, { header }]) => header["serializer"] !== "error");
+  return results.length - readable.length === asked ? results : readable;
+}

@@ -18,6 +18,7 @@ import {
   type SchedulerCommand,
   WORKER_COMMANDS,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { VIA_SCHEDULER } from "../../protocol/messages/types/address.ts";
 import { BatchedSend, type LingerPolicy } from "../../comm/rpc/batched.ts";
 import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_delay_policy.ts";
@@ -163,8 +164,22 @@ export class PeerRegistry {
   sendToClient(client: ClientId, reports: readonly ClientReport[]): void {
     const peer = this.clients.get(client);
     const stream = peer?.stream;
-    const own = peer === undefined || isPython(peer.comm.peerInfo) ? reports.map(reportForPython) : reports;
+    const own = peer === undefined || isPython(peer.comm.peerInfo)
+      ? reports.map(reportForPython)
+      : peer.comm.tls?.peer.joined === undefined
+      ? reports
+      : reports.map((report) => this.#reportForJoined(report));
     sendAll(stream, stream?.isBehind === true ? own.map(withoutResult) : own);
+  }
+
+  /** Hides Python holders from the client of a task on a joined worker, whose certificate they refuse. */
+  #reportForJoined(report: ClientReport): ClientReport {
+    if (report.op !== "key-in-memory" || report.workers === undefined) return report;
+    const workers = report.workers.filter((address) => {
+      const comm = this.workers.get(address)?.comm;
+      return comm === undefined || !isPython(comm.peerInfo);
+    });
+    return { ...report, workers: workers.length > 0 ? workers : [VIA_SCHEDULER] };
   }
 
   /**

@@ -60,6 +60,7 @@ import {
   serializersFor,
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
+import { ResultRelay } from "./result_relay.ts";
 import type { ScatterRelay } from "./scatter_relay.ts";
 import type { WorkerPluginRegistry } from "../streams/worker_plugin_registry.ts";
 import { type SubmitHost, submitJob } from "./submit_job.ts";
@@ -137,6 +138,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
   /** Passes on a request whose answer can contain the output, errors or inputs of tasks. */
   const askAsCaller = <Reply>(request: CoordinationRequest, comm: Comm, signal: AbortSignal) =>
     driver.request({ ...request, caller: callerOf(comm) }, signal) as Promise<Reply>;
+  const results = new ResultRelay(host);
   return {
     close: () => "OK",
     identity: ({ n_workers: nWorkers }, comm) => identityFor(comm, host.identity(nWorkers ?? -1), state),
@@ -152,7 +154,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       const found: Record<Key, readonly Address[]> = Object.create(null);
       for (let i = 0; i < keys.length; i++) { // `??=` skips keys that the request repeats
         const key = keys[i] as Key;
-        found[key] ??= holdersFor(comm, state.tasks.holdersOf(key));
+        found[key] ??= holdersFor(comm, state.tasks.holdersOf(key), state);
       }
       return found;
     },
@@ -163,6 +165,10 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     },
     get_task_prefix_states: () => state.tasks.prefixStates(),
     gather: ({ keys }, comm, signal) => host.gatherer.gather(keys, serializersFor(comm), signal),
+    get_data: (request, comm, signal) => {
+      if (request.who !== null) speaksFor(host, comm, "get_data", request.who);
+      return results.serve(request, comm, signal);
+    },
     get_call: ({ key, to_run: toRun }, comm, signal) => host.debugging.getCall(key, toRun, comm.tls, signal),
     explain_failure: ({ key }, comm, signal) => host.debugging.explainFailure(key, comm.tls, signal),
     scatter: async (request, _comm, signal) => {
@@ -234,7 +240,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     submit_job: (request, comm, signal) => submitJob(host, request, comm, signal),
     ...jobHandlers(driver, host.refusals),
     ncores_running: async (request, comm, signal) =>
-      scatterTargetsFor(comm, await driver.request(request, signal) as Record<string, number>),
+      scatterTargetsFor(comm, await driver.request(request, signal) as Record<string, number>, state),
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);
       return await driver.request(request, signal) as CopyReply | null;

@@ -13,7 +13,6 @@ import {
   type Key,
   MessageError,
 } from "../../protocol/messages/types/field_validators.ts";
-import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Scatter } from "../../protocol/messages/requests/data_transfer.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
@@ -151,8 +150,8 @@ export class ScatterRelay {
       }
     };
     const copies = copiesOf(broadcast, running.length);
-    // Python workers can't fetch from relayed workers, so those get a Python value only if they must.
-    const direct = running.filter((worker) => !isRelayed(worker));
+    // Workers that Python workers can't dial get a Python value only if they must.
+    const direct = running.filter((worker) => state.workers.isOpenToPython(worker));
     const targets = !typescript && direct.length >= copies ? direct : running;
     using atEnd = new DisposableStack();
     // Scatter again if a value was lost: while the scheduler waits for one worker, another worker that

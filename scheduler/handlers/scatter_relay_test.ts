@@ -29,6 +29,7 @@ async function asked(
       clients: { has: () => true, isWanted: () => isWanted },
       workers: {
         acceptsScatteredValues: () => !(leaves && operations.includes("wait")),
+        isOpenToPython: () => true,
         freesOf: () => 3,
         wasToldToFree: () => wasFreed,
         willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
@@ -97,6 +98,7 @@ Deno.test("ScatterRelay resends a value that was freed while another worker was 
       clients: { has: () => true },
       workers: {
         acceptsScatteredValues: () => true,
+        isOpenToPython: () => true,
         freesOf: () => 0,
         wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
         willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
@@ -138,6 +140,7 @@ class TwoWorkers {
         clients: { has: () => true },
         workers: {
           acceptsScatteredValues: (worker: Address) => !this.gone.has(worker),
+          isOpenToPython: () => true,
           freesOf: () => this.freed.length,
           wasToldToFree: () => false,
           willFree: (worker: Address, key: Key, frees: number) =>
@@ -232,6 +235,7 @@ async function slowBroadcast() {
       workers: {
         members: () => workers.map((address) => ({ address })),
         acceptsScatteredValues: () => true,
+        isOpenToPython: () => true,
         freesOf: () => 0,
         wasToldToFree: () => false,
         willFree: () => false,

@@ -7,7 +7,6 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import { PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
-import { isRelayed } from "../../protocol/messages/types/address.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
@@ -46,32 +45,37 @@ export function extraFieldsFor<Fields extends object>(
 }
 
 /**
- * Returns the holders that a peer is told of. A Python peer would dial a relayed worker until its connect
- * timeout. Without a holder, it asks the scheduler for the result at once.
+ * Returns the holders that a peer is told of. A Python peer would dial a relayed or joined worker until its
+ * connect timeout. Without a holder, it asks the scheduler for the result at once.
  */
-export function holdersFor({ peerInfo }: Peer, holders: readonly Address[]): readonly Address[] {
-  return isPython(peerInfo) ? holders.filter((address) => !isRelayed(address)) : holders;
+export function holdersFor(
+  { peerInfo }: Peer,
+  holders: readonly Address[],
+  state: SchedulerView,
+): readonly Address[] {
+  return isPython(peerInfo) ? holders.filter((address) => state.workers.isOpenToPython(address)) : holders;
 }
 
 /**
- * Removes relayed workers from the reply to `ncores_running`, from which a Python client chooses the workers
- * that it dials to scatter.
+ * Removes relayed and joined workers from the reply to `ncores_running`, from which a Python client chooses
+ * the workers that it dials to scatter.
  *
- * @throws {RequestError} `OSError` if only relayed workers are running.
+ * @throws {RequestError} `OSError` if only such workers are running.
  */
 export function scatterTargetsFor(
   peer: Peer,
   threads: Readonly<Record<string, number>>,
+  state: SchedulerView,
 ): Record<string, number> {
   const running = Object.keys(threads) as Address[];
-  const targets = holdersFor(peer, running);
+  const targets = holdersFor(peer, running, state);
   if (targets.length > 0 || running.length === 0) {
     return Object.fromEntries(targets.map((address) => [address, threads[address] as number]));
   }
   throw new RequestError(
     "OSError",
-    `Cannot scatter directly to worker ${running[0]}: it accepts no connections, and Python clients can't ` +
-      "use the scheduler's relay. Pass direct=False",
+    `Cannot scatter directly to worker ${running[0]}: Python clients can't connect to a worker that is ` +
+      "relayed, or has joined by token. Pass direct=False",
   );
 }
 

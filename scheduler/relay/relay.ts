@@ -8,8 +8,10 @@ import type { Channels, Comm } from "../../comm/core/comm.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import type { Network, Platform } from "../../comm/core/injected_dependencies.ts";
+import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { relayedHandshake } from "../../comm/core/stream_comm.ts";
 import { isProven } from "../../comm/relay/relayed_address.ts";
+import type { SendQueueLimits } from "../../comm/rpc/fairness/send_queue_limits.ts";
 import { beatMs } from "../../comm/rpc/liveness.ts";
 import { dialRelayed } from "../../comm/rpc/relayed_dials.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
@@ -23,8 +25,10 @@ import {
 } from "../../protocol/messages/requests/relay.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { type Address, MessageError } from "../../protocol/messages/types/field_validators.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import type { PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
+import { RelayQueues } from "./relay_queues.ts";
 
 /** Maximum milliseconds between heartbeats on a tunnel. They also keep a NAT from forgetting it. */
 const HEARTBEAT_MAX_MS = 20_000;
@@ -48,6 +52,8 @@ export interface RelayHost {
   readonly peers: Pick<PeerRegistry, "workers" | "sendToWorker" | "hurry">;
   /** Options for the scheduler's connections. */
   readonly commOptions: CommOptions;
+  /** The bytes that wait for slow peers. */
+  readonly backlogs: SendQueueLimits;
   /** Clock and network. */
   readonly platform: Platform;
   /** Operations that the scheduler refuses. Either of the relay's turns it off. */
@@ -68,6 +74,7 @@ export class Relay {
   readonly network: Network;
   readonly #host: RelayHost;
   readonly #isOn: boolean;
+  readonly #log: RateLimitedLog;
   readonly #tunnels = new StringMap<Address, OpenedTunnel>();
   /** The workers with an open port that were asked for a tunnel: with which secret, and when last. */
   readonly #requests = new WeakMap<WorkerPeer, { readonly secret: string; readonly at: number }>();
@@ -76,6 +83,7 @@ export class Relay {
   constructor(host: RelayHost) {
     const { network } = host.platform;
     this.#host = host;
+    this.#log = RateLimitedLog.warnings(getLogger("distributed.scheduler"), host.platform.clock);
     this.#isOn = !Object.keys(RELAY_OPERATIONS).some((op) => host.blockedHandlers?.includes(op));
     this.network = {
       ...network,
@@ -166,7 +174,12 @@ export class Relay {
       // A broken tunnel is not a refusal: `splice` notices it, and the caller dials again.
       channel.write(caller satisfies RelayedCaller).catch(() => {});
       await comm.write({} satisfies RelayReply);
-      await comm.splice(channel, this.#onForwarded);
+      using queues = new RelayQueues(comm, channel, this.#host.backlogs, this.#log);
+      await comm.splice(channel, {
+        windowBytes: queues.windowBytes,
+        onForwarded: this.#onForwarded,
+        onQueued: (to, bytes) => queues.update(to, bytes),
+      });
     } finally {
       channel.abort();
     }

@@ -48,6 +48,8 @@ export interface StreamsHost extends InboxHost {
   readonly machines: WorkerMachines;
   /** Tracks the bytes that are queued for slow clients. */
   readonly backlogs: SendQueueLimits;
+  /** Returns the setting `contact-address` as an address, if it is set. */
+  contactAddress(): Address | undefined;
   /** Clock, id source and network. */
   readonly platform: Platform;
   /** Options for connections to workers. */
@@ -305,7 +307,10 @@ export class Streams {
       owner: ownerOf(comm),
       ...validTo !== undefined && { certificateExpiry: Date.parse(validTo) / 1000 },
     };
-    const worker = { ...registration, address, name, runtime, ...certificate, ...journal } as const;
+    // A Python worker does not say by which address it knows the scheduler.
+    const route = runtime === "python" &&
+      { schedulerAddress: this.#host.contactAddress() ?? comm.localAddress };
+    const worker = { ...registration, address, name, runtime, ...route, ...certificate, ...journal } as const;
     const question = {
       op: "add-worker",
       worker,

@@ -1,7 +1,7 @@
 /** Python peers beside a relayed worker, which they can't dial. Run by `deno task test interop`. */
 
-import { assertEquals, assertRejects } from "@std/assert";
-import { Client, Scheduler, TaskError, Worker } from "../../mod.ts";
+import { assertEquals } from "@std/assert";
+import { Client, Scheduler, Worker } from "../../mod.ts";
 import { startDecoy } from "../support/network/relayed.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram, startDaskWorker } from "../support/python/python.ts";
@@ -22,9 +22,8 @@ Deno.test("Python peers work with the results of a relayed worker", async (t) =>
     assertEquals(await onHidden.submit((xs: number[]) => xs.length, range).result({ timeout }), 1000);
   });
 
-  await t.step("a Python task fails with the reason if no worker can pass its input on", async () => {
-    const failing = sum(onHidden.submit(() => [1, 2]));
-    await assertRejects(() => failing.result({ timeout }), TaskError, "can't use the scheduler's relay");
+  await t.step("a Python task gets its input through the scheduler", async () => {
+    assertEquals(await sum(onHidden.submit(() => [1, 2])).result({ timeout }), 3);
   });
 
   await t.step("a Python client gathers through the scheduler, and scatters to other workers", async () => {

@@ -10,6 +10,7 @@ import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { newRelayedAddress } from "../../comm/relay/relayed_address.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "../../comm/rpc/pool.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
+import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 import { CommAuthError, CommClosed, Config, Scheduler, type Security, Worker } from "../../mod.ts";
 import { RELAY_OPERATIONS } from "../../protocol/messages/requests/relay.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -27,9 +28,11 @@ const [ofScheduler, ofWorker] = [await pki.security("schedulers"), await pki.sec
 const [ECHO, RUN, TERMINATE] = [untyped("echo"), untyped("run"), untyped("terminate")];
 
 /** Starts a scheduler with a relayed worker. `poolOf` returns the connections of a caller. */
-async function start(stack: AsyncDisposableStack, security: Security = ofScheduler) {
+async function start(stack: AsyncDisposableStack, security: Security = ofScheduler, limits = {}) {
   const log = stack.use(new LogWatch());
-  const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, security, config }));
+  const scheduler = stack.use(
+    await Scheduler.start({ host: "127.0.0.1", port: 0, security, config, limits }),
+  );
   const { options: hidden } = stack.use(await startDecoy(ofWorker));
   const add = async (more = {}) =>
     stack.use(await Worker.start(scheduler.address, { security: ofWorker, config, nthreads: 1, ...more }));
@@ -169,4 +172,28 @@ Deno.test("Without rules, a joined worker has only a worker's rights through the
   const context = await tokenContext(decodeToken(await joinPki.token(address)));
   const ofToken = stack.use(new ConnectionPool({ context, scheduler: address }));
   await assertRejects(() => commTo(ofToken, worker.address), CommAuthError, 'refuses "relay"');
+});
+
+Deno.test("The relay drops callers that read nothing once their host exceeds its limit", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { worker: { address }, scheduler, poolOf, log } = await start(stack, ofScheduler, {
+    queuedBytesPerHost: 4 * 2 ** 20,
+  });
+  const user = await pki.lenient("users");
+  const data = new Uint8Array(3 * 2 ** 20);
+  const reading = await poolOf(user, { compression: null });
+  const echoed = async () => (await reading.call(address, ECHO, { data }) as Uint8Array).length;
+  assertEquals(await echoed(), data.length);
+  // Channels, because the buffers of a socket would take a whole reply.
+  const { network, clock } = systemPlatform;
+  const shared = stack.adopt(new SharedConnections(network, clock), (all) => all.abort());
+  const options = await loadCommOptions(user, "client", config);
+  for (let i = 0; i < 6; i++) {
+    const stalled = await shared.connect(scheduler.address, options);
+    await call(stalled, RELAY_OPERATIONS.relay, { address });
+    await stalled.read(); // the worker's handshake
+    stalled.write({ op: "echo", data }).catch(() => {}); // it may be dropped first
+  }
+  await log.line(/Dropped a relayed connection of .*: peers on 127\.0\.0\.1 are not reading fast enough/);
+  await commTo(reading, address);
 });

@@ -34,6 +34,11 @@ export class SendQueueLimits {
     this.#limits = limits;
   }
 
+  /** Maximum number of bytes that may be queued for one host. */
+  get bytesPerHost(): number {
+    return this.#limits.queuedBytesPerHost;
+  }
+
   /**
    * Whether a stream is so far behind that the sender should leave optional data out of its messages. `bytes`
    * is the number of bytes queued behind the batch that is being sent.

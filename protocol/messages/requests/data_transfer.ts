@@ -23,13 +23,15 @@ import {
   type RawMessage,
 } from "../types/field_validators.ts";
 import { keyedFromWire, keyList } from "../types/keys.ts";
+import { converted } from "../types/operation_table.ts";
 
 /** Default seconds that a `scatter` waits for a worker. */
 const SCATTER_SECONDS = 2;
 
 /**
  * Any peer → worker: asks for results. The response is a {@linkcode GetDataReply}. If it contains data, the
- * caller confirms receipt by sending `"OK"`.
+ * caller confirms receipt by sending `"OK"`. Not in Dask: a worker sends it to the scheduler for results
+ * whose holders it can't dial.
  */
 export interface GetData {
   /** Operation name. */
@@ -177,7 +179,7 @@ export interface Processing {
 }
 
 /** Parses a `get_data` message. Throws {@linkcode MessageError}. */
-export function parseGetData(message: RawMessage): GetData {
+function parseGetData(message: RawMessage): GetData {
   const { who, serializers } = message as { who?: unknown; serializers?: unknown };
   return {
     op: "get_data",
@@ -188,7 +190,7 @@ export function parseGetData(message: RawMessage): GetData {
 }
 
 /** Parses a response to {@linkcode GetData}; undefined if it is invalid. The caller validates the values. */
-export function getDataReply(value: unknown): GetDataReply | undefined {
+function getDataReply(value: unknown): GetDataReply | undefined {
   if (!isRecord(value)) return undefined;
   if (value["status"] === "busy") return { status: "busy" };
   const { inline } = value;
@@ -196,6 +198,15 @@ export function getDataReply(value: unknown): GetDataReply | undefined {
   if (inline === undefined || reply === undefined) return reply;
   return isFrames(inline) ? { ...reply, inline } : undefined;
 }
+
+/** How `get_data` is parsed and answered, by workers and by the scheduler. */
+export const GET_DATA = {
+  answer: "counted",
+  request: parseGetData,
+  reply: converted("results", getDataReply),
+  isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
+  isRetried: true,
+} as const;
 
 const isFrames = listOf((frame): frame is Uint8Array | null => frame === null || frame instanceof Uint8Array);
 

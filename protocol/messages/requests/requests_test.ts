@@ -165,6 +165,18 @@ const LINKS = kind(same([], [{ peer: "a" }]), [null, {}, ["a"]]);
 /** Fields of each request of a role, and its reply. The compiler reports those that are missing. */
 type Rows<Table> = Readonly<Record<ServedBy<Table>, readonly [fields: Fields, reply: FieldKind]>>;
 
+const GET_DATA = [
+  {
+    keys: KEYS,
+    who: orElse(null, NAME),
+    serializers: or(ABSENT, kind(same(["dask", "pickle"]), [[{}]])),
+  },
+  kind(same({ status: "busy" }, { status: "OK", data: {} }), [null, { status: "OK" }, { data: {} }, {
+    status: "OK",
+    data: [],
+  }]),
+] as const;
+
 const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   // Membership
   "register-client": [
@@ -278,6 +290,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   close: [{}, TEXT],
 
   // Results
+  get_data: GET_DATA,
   gather: [
     { keys: KEYS },
     kind(same({ status: "OK", data: { x: VALUE } }, { status: "error", keys: ["x"] }), [
@@ -587,17 +600,7 @@ const WORKER: Rows<typeof WORKER_OPERATIONS> = {
   links: [{}, LINKS],
   ping: [{}, kind(same(new Uint8Array(4)), ["pong", null])],
   keys: [{}, KEY_LIST],
-  get_data: [
-    {
-      keys: KEYS,
-      who: orElse(null, NAME),
-      serializers: or(ABSENT, kind(same(["dask", "pickle"]), [[{}]])),
-    },
-    kind(same({ status: "busy" }, { status: "OK", data: {} }), [null, { status: "OK" }, { data: {} }, {
-      status: "OK",
-      data: [],
-    }]),
-  ],
+  get_data: GET_DATA,
   update_data: [
     { data: VALUES },
     kind(same({ status: "OK", nbytes: { x: 1 } }, { status: "OK", nbytes: {}, frees: 2 }), [

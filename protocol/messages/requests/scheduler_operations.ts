@@ -64,6 +64,7 @@ import {
 import {
   checkWorkers,
   gatherReply,
+  GET_DATA,
   holdersByKey,
   keysByWorker,
   parseGather,
@@ -205,6 +206,7 @@ export const SCHEDULER_OPERATIONS = named({
     reply: converted("results, or the keys that are missing", gatherReply),
     isRetried: true,
   },
+  "get_data": { ...GET_DATA, access: WORKERS },
   "scatter": {
     access: SUBMIT,
     answer: "small",

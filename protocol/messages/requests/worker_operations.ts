@@ -29,13 +29,7 @@ import {
   plain,
   unimplemented,
 } from "../types/operation_table.ts";
-import {
-  type GetDataReply,
-  getDataReply,
-  parseGetData,
-  parseUpdateWorkerData,
-  updateWorkerDataReply,
-} from "./data_transfer.ts";
+import { GET_DATA, parseUpdateWorkerData, updateWorkerDataReply } from "./data_transfer.ts";
 import { type Listing, parseListFiles } from "./list_files.ts";
 import { keyList } from "../types/keys.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
@@ -144,15 +138,7 @@ export const WORKER_OPERATIONS = named({
     reply: (value: unknown): readonly (readonly [level: string, line: string])[] =>
       value as [string, string][],
   },
-  "get_data": {
-    access: { client: "submit", roles: ["scheduler", "worker"] },
-    answer: "counted",
-    request: parseGetData,
-    reply: converted("results", getDataReply),
-    isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
-    hasMinRate: true,
-    isRetried: true,
-  },
+  "get_data": { ...GET_DATA, access: { client: "submit", roles: ["scheduler", "worker"] }, hasMinRate: true },
   "update_data": {
     access: { client: "submit", roles: ["scheduler"] },
     answer: "small",

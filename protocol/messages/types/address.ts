@@ -3,6 +3,8 @@
  * for listening and dialling.
  */
 
+import type { Address } from "./field_validators.ts";
+
 /**
  * Returns the host of an address: `"10.0.0.7"` of `"tls://10.0.0.7:8786"`, `"::1"` of `"tls://[::1]:8786"`.
  */
@@ -58,3 +60,9 @@ export const RELAY_DOMAIN = ".relay.invalid";
 export function isRelayed(address: string): boolean {
   return address.includes(RELAY_DOMAIN) && hostOf(address).endsWith(RELAY_DOMAIN);
 }
+
+/**
+ * Listed for a TypeScript peer in place of the holders that it can't dial. The peer asks the scheduler, at
+ * the address by which it knows it.
+ */
+export const VIA_SCHEDULER = "via-scheduler" as Address;

@@ -121,7 +121,7 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "who_has",
     ],
     large: ["call_stack", "gather", "profile", "versions"],
-    counted: [],
+    counted: ["get_data"],
     parts: ["actor_execute"],
     stream: [
       "connection_stream",

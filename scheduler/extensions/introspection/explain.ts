@@ -113,7 +113,7 @@ function heldBackReason(m: SchedulerMachine, ts: TaskState): string {
   if (cause === "retry-delay") return "it failed, and is waiting out its retry delay";
   if (cause === "journal") return "it has rerun: false, and its start can't be written to the journal now";
   if (cause === "direct-copies") {
-    return "its inputs are being copied from relayed workers, from which Python workers can't fetch";
+    return "its inputs are being copied from relayed or joined workers, which Python workers can't dial";
   }
   const { concurrency, rates, inUse, waiting, pausedUntil } = cause;
   const limit = ts.limit?.name === undefined ? "its limit" : `its limit "${ts.limit.name}"`;

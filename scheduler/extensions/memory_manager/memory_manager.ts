@@ -134,9 +134,11 @@ function surplusHolders(ts: TaskState, used: (ws: WorkerState) => number): Worke
     b.nbytes - a.nbytes
   );
   // Keep the last replica on a worker that is staying: a drained worker's results would not be moved again.
-  // If possible it is one that accepts connections, which is faster to fetch from, and serves Python workers.
+  // If possible it is one that Python workers can dial, or at least one that is not relayed.
   const hasDirect = ts.whoHas.list.some((ws) => stays(ws) && !ws.isRelayed);
-  const isSafe = (ws: WorkerState) => stays(ws) && !(hasDirect && ws.isRelayed);
+  const hasOpen = ts.whoHas.list.some((ws) => stays(ws) && ws.isOpenToPython);
+  const isSafe = (ws: WorkerState) =>
+    stays(ws) && (hasOpen ? ws.isOpenToPython : !(hasDirect && ws.isRelayed));
   const isUsedSafely = ts.whoHas.list.some((ws) => users.has(ws) && isSafe(ws));
   const kept = isUsedSafely ? undefined : free.findLast(isSafe);
   return free.filter((ws) => ws !== kept).slice(0, count);

@@ -7,7 +7,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
-import { canDial } from "../../state/model/relayed_results.ts";
+import { canDial } from "../../state/model/transfer_routes.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
@@ -86,7 +86,7 @@ export function planMoves(
 function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
   // Don't move a result that would take the sender's memory use below the mean.
   if (task.size > sender.maxBytes) return undefined;
-  // A Python worker can't fetch from a relayed one, so it could not get its own results back either.
+  // Between workers that can't dial each other, the move or each later use would go through the scheduler.
   const index = recipients.findIndex(({ ws }) =>
     !task.whoHas.has(ws) && canDial(ws, sender.ws) && canDial(sender.ws, ws)
   );

@@ -8,7 +8,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
 import { AcquireReplicasBatch } from "../../state/replicas/acquire_replicas_batch.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import { canDial, isOnlyRelayed } from "../../state/model/relayed_results.ts";
+import { isOnlyRelayed } from "../../state/model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { Receivers } from "../../state/replicas/receivers.ts";
 import { ReplicaRetrySchedule } from "../../state/replicas/replica_retry_schedule.ts";
@@ -283,7 +283,7 @@ function whyGone({ senders }: CopyJob): string | undefined {
 
 /**
  * Returns why none of the remaining receivers can fetch a result; undefined if one still might. Each receiver
- * must have tried to fetch this particular result, if it can dial a holder. A recorded failure between two
+ * must have tried to fetch this particular result. A recorded failure between two
  * workers is not enough, because it may have been caused by a different result.
  */
 function whyStuck(
@@ -292,10 +292,9 @@ function whyStuck(
   receivers: ReadonlySet<WorkerState>,
   refused: ReadonlySet<WorkerState> | undefined,
 ): string | undefined {
-  if (refused === undefined && !isOnlyRelayed(ts)) return undefined;
+  if (refused === undefined) return undefined;
   for (const ws of receivers) {
-    const mayTry = refused?.has(ws) !== true && ts.whoHas.list.some((holder) => canDial(ws, holder));
-    if (mayTry || m.features.reachability.canHave(ws, ts)) return undefined;
+    if (!refused.has(ws) || m.features.reachability.canHave(ws, ts)) return undefined;
   }
   const [[receiver], [holder]] = [receivers, ts.whoHas];
   return receiver === undefined || holder === undefined

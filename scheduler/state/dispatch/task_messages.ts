@@ -12,7 +12,7 @@ import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
 import type { ClientState } from "../model/client_state.ts";
-import { canDial } from "../model/relayed_results.ts";
+import { canDial, sourcesFor } from "../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
@@ -99,26 +99,12 @@ function inputsFor(
   });
 }
 
-/**
- * Returns the addresses from which `ws` should fetch a result first: those of the other `holders` that accept
- * connections, or else all that it can dial. A worker that gets nothing there asks for the rest.
- */
-export function sourcesFor(ws: WorkerState, holders: readonly WorkerState[]): readonly Address[] {
-  const only = holders.length === 1 ? holders[0] : undefined; // hot: per input
-  if (only !== undefined && !only.isRelayed) return only.addresses;
-  const hasDirect = holders.some((holder) => !holder.isRelayed && holder !== ws);
-  const addresses: Address[] = [];
-  for (const holder of holders) {
-    if (hasDirect ? !holder.isRelayed : canDial(ws, holder)) addresses.push(holder.address);
-  }
-  return addresses;
-}
-
 /** Returns a few holders that `ws` can reach. Listing all would make each message grow with the cluster. */
 function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Address[] { // hot: per task
   const addresses: Address[] = [];
   for (const holder of whoHas) {
-    if (m.features.reachability.failure(ws, holder) === undefined) addresses.push(holder.address);
+    const isReached = canDial(ws, holder) && m.features.reachability.failure(ws, holder) === undefined;
+    if (isReached) addresses.push(holder.address);
     if (addresses.length === SPARE_HOLDERS) break;
   }
   return addresses;

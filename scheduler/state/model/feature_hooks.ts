@@ -161,7 +161,7 @@ export type Reader = WorkerState | null;
 
 /** Knows which workers can't fetch results from which others. */
 export interface ReachabilityHooks {
-  /** Whether no fetch has failed lately. Even then, Python workers can't fetch from relayed ones. */
+  /** Whether no fetch has failed lately. */
   isFullyConnected(now: number): boolean;
   /** Returns why `reader` can't fetch from `holder`; undefined if it can. */
   failure(reader: Reader, holder: WorkerState): string | undefined;
@@ -169,8 +169,8 @@ export interface ReachabilityHooks {
   reason(holder: WorkerState): string | undefined;
   /** Whether `reader` has a result, or can fetch it from a worker. */
   canHave(reader: Reader, ts: TaskState): boolean;
-  /** Returns the addresses of the workers from which `reader` can fetch a result. */
-  holders(reader: Reader, ts: TaskState): Address[];
+  /** Returns the addresses from which `reader` can fetch a result. */
+  sources(reader: WorkerState, ts: TaskState): Address[];
   /**
    * Reroutes a ready task if some worker can't fetch its inputs. Returns whether to skip normal placement.
    */
@@ -179,7 +179,7 @@ export interface ReachabilityHooks {
   forget(ws: WorkerState): void;
 }
 
-/** Copies results from relayed workers to workers that Python workers can dial. */
+/** Copies results from relayed and joined workers to workers that Python workers can dial. */
 export interface DirectCopyHooks {
   /** The worker that was asked to fetch each result, and the bytes that this adds to its `incomingBytes`. */
   readonly asked: Iterable<readonly [TaskState, { readonly receiver: WorkerState; readonly bytes: number }]>;

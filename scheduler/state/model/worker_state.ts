@@ -5,7 +5,8 @@ import type { Departure } from "../../../protocol/messages/monitoring/worker_dep
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { workerLabel } from "../../../protocol/messages/monitoring/worker_label.ts";
-import { hostOf, isRelayed } from "../../../protocol/messages/types/address.ts";
+import { credentialOf } from "../../../protocol/messages/types/access_grant.ts";
+import { hostOf, isRelayed, VIA_SCHEDULER } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type { RegisterWorker } from "../../../protocol/messages/requests/membership.ts";
@@ -46,6 +47,8 @@ export type WorkerInfo =
    * Default: null, for unknown.
    */
   & { readonly owner?: string | null }
+  /** Where a Python worker can dial the scheduler. */
+  & { readonly schedulerAddress?: Address }
   /** When the certificate with which the worker registered expires, in seconds since the epoch. */
   & { readonly certificateExpiry?: number };
 
@@ -142,6 +145,12 @@ export class WorkerState {
   readonly host: string;
   /** Whether the worker accepts no connections, and is reached through the scheduler's relay. */
   readonly isRelayed: boolean;
+  /** Whether the worker joined by token. */
+  readonly isJoined: boolean;
+  /** Whether Python workers and clients can dial this worker. */
+  readonly isOpenToPython: boolean;
+  /** What this worker is told to dial for results whose holders it can't dial. */
+  readonly schedulerAddress: Address;
   /** The strings that can match this worker in a task's restrictions. Owned by `WorkerNames`. */
   aliases: readonly string[] = [];
   /** Pool of workers with the same runtime. */
@@ -194,7 +203,9 @@ export class WorkerState {
   readonly fetchingFollowers: Set<TaskState> = new Set();
   /** Bytes that this worker must fetch. */
   networkBytes = 0;
-  /** Bytes that this worker was asked to copy from retiring or relayed ones. Owned by `ReplicaRequests`. */
+  /**
+   * Bytes that this worker was asked to copy from retiring ones, or for Python. Owned by `ReplicaRequests`.
+   */
   incomingBytes = 0;
   /** Bit mask of the pool's sets that contain this worker. Owned by `WorkerSet`. */
   marks = 0;
@@ -257,6 +268,10 @@ export class WorkerState {
     this.name = info.name;
     this.host = hostOf(info.address);
     this.isRelayed = isRelayed(info.address);
+    const owner = info.owner ?? "";
+    this.isJoined = credentialOf(owner) !== owner; // its credential is its token
+    this.isOpenToPython = !this.isRelayed && !this.isJoined;
+    this.schedulerAddress = info.schedulerAddress ?? VIA_SCHEDULER;
     this.pool = pool;
     this.nthreads = Math.max(info.nthreads, 1);
     this.memoryLimit = info.memory_limit ?? 0;

@@ -12,7 +12,6 @@
 
 import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import { lacksDirectInput } from "../model/relayed_results.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { WorkerPool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
@@ -125,7 +124,7 @@ function endangersOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): b
 
 /** Whether a worker holds or can fetch each finished input of a task, as far as known. */
 function canFetchInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
-  return (m.features.reachability.isFullyConnected(m.now) && !lacksDirectInput(ts)) ||
+  return m.features.reachability.isFullyConnected(m.now) ||
     ts.dependencies.list.every((dts) => dts.whoHas.size === 0 || m.features.reachability.canHave(ws, dts));
 }
 

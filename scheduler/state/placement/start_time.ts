@@ -7,7 +7,7 @@
  */
 
 import { Demand, roundsOf } from "../model/load/resource_demand.ts";
-import { slowdownOf } from "../model/relayed_results.ts";
+import { slowdownOf } from "../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

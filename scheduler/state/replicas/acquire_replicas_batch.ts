@@ -4,8 +4,7 @@
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import { sourcesFor } from "../dispatch/task_messages.ts";
-import { canDial } from "../model/relayed_results.ts";
+import { sourcesFor } from "../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
@@ -14,9 +13,9 @@ import type { WorkerState } from "../model/worker_state.ts";
 export class AcquireReplicasBatch {
   readonly #byReceiver = new Map<WorkerState, TaskState[]>();
 
-  /** Adds a request for `receiver` to fetch the result of `ts`, unless it can dial no holder yet. */
+  /** Adds a request for `receiver` to fetch the result of `ts`. */
   add(receiver: WorkerState, ts: TaskState): void {
-    if (!ts.whoHas.list.some((holder) => canDial(receiver, holder))) return;
+    if (ts.whoHas.size === 0) return;
     const tasks = this.#byReceiver.get(receiver);
     if (tasks === undefined) this.#byReceiver.set(receiver, [ts]);
     else tasks.push(ts);

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
+import { VIA_SCHEDULER } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
@@ -8,6 +9,9 @@ import type { ExtensionRequest } from "../model/extension_requests.ts";
 
 const RELAYED = "tls://10-0-0-7.aaaaaaaaaaaa.relay.invalid:1007" as Address;
 const PYTHON = "tls://10.0.0.9:1009" as Address;
+const JOINED = "tls://10.0.0.8:1008" as Address;
+/** Where the Python worker dials the scheduler. */
+const SCHEDULER = "tls://10.0.0.100:8786" as Address;
 const MB = 1e6;
 
 /** A scheduler with the given workers. */
@@ -17,9 +21,11 @@ class Fixture extends SchedulerFixture {
   constructor(...workers: readonly Address[]) {
     super({ encodeError: ({ message }) => message });
     for (const address of workers) {
-      const runtime = address === PYTHON ? "python" : "deno";
+      const kind = address === PYTHON
+        ? { runtime: "python", schedulerAddress: SCHEDULER } as const
+        : { owner: address === JOINED ? "issuer-0a/worker/worker-0b-0c" : null };
       const worker = { address, name: address, status: "running", nthreads: 1, memory_limit: null } as const;
-      this.state.addWorker({ ...worker, runtime }, this.now++);
+      this.state.addWorker({ ...worker, ...kind }, this.now++);
     }
   }
 
@@ -69,6 +75,7 @@ class Fixture extends SchedulerFixture {
 }
 
 const FETCHED_X = { op: "add-keys", keys: keys("x"), stimulus_id: "fetched" } as const;
+const FAILED_X = { op: "fetch-failed", keys: keys("x"), reason: "no route", stimulus_id: "failed" } as const;
 
 Deno.test("A task goes to a relayed worker rather than fetch a somewhat smaller input from it", () => {
   const placed = [[B, 20], [RELAYED, 20], [RELAYED, 40]].map(([holder, megabytes]) => {
@@ -122,35 +129,69 @@ Deno.test("replicate copies a relayed result to a direct worker first, even to a
   assertEquals(fixture.fetches(), [[A, "acquire-replicas", RELAYED]]);
 });
 
-Deno.test("replicate gives a Python worker a relayed result only through a direct worker", () => {
-  const fixture = new Fixture(A, RELAYED, PYTHON);
-  fixture.put("x", MB, RELAYED);
-  fixture.ask("replicate", { keys: ["x"] });
-  assertEquals(fixture.fetches(), [[A, "acquire-replicas", RELAYED]]);
-  fixture.hear(A, FETCHED_X);
-  fixture.advance(2);
-  assertEquals(fixture.fetches(), [[PYTHON, "acquire-replicas", A]]);
+for (const [kind, hidden] of [["relayed", RELAYED], ["joined", JOINED]] as const) {
+  Deno.test(`replicate gives a Python worker the result of a ${kind} worker`, () => {
+    const fixture = new Fixture(hidden, PYTHON);
+    fixture.put("x", MB, hidden);
+    fixture.ask("replicate", { keys: ["x"] });
+    assertEquals(fixture.fetches(), [[PYTHON, "acquire-replicas", SCHEDULER]]);
+  });
+
+  Deno.test(`A Python task waits until an ordinary worker has copied its input from a ${kind} one`, () => {
+    const fixture = new Fixture(hidden, A, PYTHON);
+    fixture.put("x", MB, hidden);
+    fixture.submitPython();
+    assertEquals([fixture.stateOf("y"), fixture.fetches()], ["waiting", [[A, "acquire-replicas", hidden]]]);
+    fixture.hear(A, FETCHED_X);
+    assertEquals(fixture.fetches(), [[PYTHON, "compute-task", A]]);
+  });
+
+  Deno.test(`A Python task fails with the reason if the scheduler can't fetch from a ${kind} worker`, () => {
+    const fixture = new Fixture(hidden, PYTHON);
+    fixture.put("x", MB, hidden);
+    fixture.submitPython();
+    fixture.hear(hidden, { op: "keep-alive" });
+    fixture.hear(PYTHON, { ...FAILED_X, worker: hidden });
+    assertMatch(String(fixture.task("y").failure?.exception), /input "x" .*no route/);
+  });
+}
+
+Deno.test("A joined worker fetches from an ordinary worker or the scheduler, never from Python", () => {
+  const told = [[PYTHON], [PYTHON, A]].map((holders) => {
+    const fixture = new Fixture(A, JOINED, PYTHON);
+    fixture.put("x", MB, ...holders);
+    fixture.state.handleClientMessage(ALICE, updateGraph([["y", ["x"]]], { workers: [JOINED] }), fixture.now);
+    fixture.hear(JOINED, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "missing" });
+    return fixture.fetches().map((fetch) => fetch.slice(2));
+  });
+  assertEquals(told, [[[VIA_SCHEDULER], [VIA_SCHEDULER]], [[A], [A]]]);
 });
 
-Deno.test("A Python task waits until a direct worker has copied its relayed input", () => {
-  const fixture = new Fixture(A, RELAYED, PYTHON);
-  fixture.put("x", MB, RELAYED);
-  fixture.submitPython();
-  assertEquals([fixture.stateOf("y"), fixture.fetches()], ["waiting", [[A, "acquire-replicas", RELAYED]]]);
-  fixture.hear(A, FETCHED_X);
-  assertEquals(fixture.fetches(), [[PYTHON, "compute-task", A]]);
+Deno.test("A task fails with the reason if its joined worker gets no input from the scheduler", () => {
+  const fixture = new Fixture(JOINED, PYTHON);
+  fixture.put("x", MB, PYTHON);
+  fixture.client(ALICE, updateGraph([["y", ["x"]]]));
+  fixture.hear(PYTHON, { op: "keep-alive" });
+  fixture.hear(JOINED, { ...FAILED_X, worker: VIA_SCHEDULER });
+  assertMatch(String(fixture.task("y").failure?.exception), /input "x" .*no route/);
 });
 
-Deno.test("A Python task gets a new copy if the direct holder leaves, and fails if no worker can take one", () => {
-  const fixture = new Fixture(A, B, RELAYED, PYTHON);
+Deno.test("A Python worker asks the scheduler if the direct holder of its input leaves", () => {
+  const fixture = new Fixture(A, RELAYED, PYTHON);
   fixture.put("x", MB, RELAYED, A);
   fixture.submitPython();
   fixture.removeWorker(A);
   fixture.hear(PYTHON, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "missing" });
-  assertEquals([fixture.stateOf("y"), fixture.fetches()], ["waiting", [[B, "acquire-replicas", RELAYED]]]);
-  fixture.removeWorker(B);
-  fixture.advance(2);
-  assertMatch(String(fixture.task("y").failure?.exception), /input "x" .*can't use the scheduler's relay/);
+  assertEquals(fixture.fetches(), [[PYTHON, "refresh-who-has", SCHEDULER]]);
+});
+
+Deno.test("A Python task stops waiting for a copy if no worker is left to take one", () => {
+  const fixture = new Fixture(A, RELAYED, PYTHON);
+  fixture.put("x", MB, RELAYED);
+  fixture.submitPython();
+  fixture.removeWorker(A);
+  fixture.state.handle([{ op: "tick" }], fixture.now += 2);
+  assertEquals(fixture.fetches(), [[PYTHON, "compute-task", SCHEDULER]]);
 });
 
 Deno.test("A copy for a Python task is requested again, until the task is released", () => {
@@ -163,15 +204,4 @@ Deno.test("A copy for a Python task is requested again, until the task is releas
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("y") });
   fixture.advance(5);
   assertEquals([fixture.fetches(), fixture.state.workers.get(A)?.incomingBytes], [[], 0]);
-});
-
-Deno.test("A Python result that only a relayed worker holds is recomputed, if no worker can copy it", () => {
-  const fixture = new Fixture(RELAYED, PYTHON);
-  const messages = [pythonGraph([["x"]], ["x"])];
-  fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], fixture.now++);
-  fixture.finish("x");
-  fixture.copy(RELAYED, "x");
-  fixture.worker(PYTHON, { op: "release-worker-data", key: "x" as Key, stimulus_id: "dropped" });
-  fixture.submitPython();
-  assertEquals([fixture.stateOf("y"), fixture.task("x").processingOn?.address], ["waiting", PYTHON]);
 });

@@ -77,6 +77,11 @@ export class TaskQueries {
     return ts === undefined ? [] : holders(ts);
   }
 
+  /** Returns the size of a result in bytes, as its worker has reported it; 0 for an unknown key. */
+  sizeOf(key: Key): number {
+    return this.#m.tasks.get(key)?.size ?? 0;
+  }
+
   /**
    * Returns the addresses of the workers that hold each result. An unknown key has none. Without keys: all
    * results.

@@ -88,6 +88,11 @@ export class WorkerQueries {
     return this.#m.workers.get(address)?.info.owner ?? null;
   }
 
+  /** Whether Python peers can dial a worker: it is neither relayed nor joined. False for an unknown one. */
+  isOpenToPython(address: Address): boolean {
+    return this.#m.workers.get(address)?.isOpenToPython === true;
+  }
+
   /** Whether a worker's name is a number. Python distinguishes the name 7 from "7". */
   isNumbered(address: Address): boolean {
     return this.#m.workers.get(address)?.info.isNumbered === true;

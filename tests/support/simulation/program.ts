@@ -3,7 +3,6 @@
  * checked against the expected result.
  */
 
-import { NO_RELAY_FOR_PYTHON } from "../../../scheduler/state/model/relayed_results.ts";
 import { Scatterer } from "../../../client/fetch/scatter.ts";
 import type { Future } from "../../../client/futures/future.ts";
 import { CancelledError, SchedulerClosed, TaskError } from "../../../client/futures/errors.ts";
@@ -734,8 +733,7 @@ function isRightError(definition: Definition, state: KeyState, setting: Setting)
     const isUnmade = text.startsWith("No Python worker could materialize this graph");
     const { graphFailures, churn } = setting.profile;
     if (isUnmade && (graphFailures > 0 || churn > 0 || setting.deaths > 0)) return true;
-    const isCutOff = isDivided || text.includes(NO_RELAY_FOR_PYTHON);
-    if (isCutOff && text.startsWith(`Cannot run task "${key}": its input `)) return true;
+    if (isDivided && text.startsWith(`Cannot run task "${key}": its input `)) return true;
   }
   return false;
 }

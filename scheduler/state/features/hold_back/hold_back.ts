@@ -4,7 +4,7 @@
  *
  * - It is waiting out its retry delay (`../retries/`).
  * - It is suspended: only disconnected clients need it (`../disconnected_clients/`).
- * - It is a Python task, and its inputs are being copied from relayed workers (`../reachability/`).
+ * - It is a Python task, and its inputs are being copied to a worker that it can dial (`../reachability/`).
  * - It may not rerun, and the journal can't record its start (`../journal/`).
  * - Its limit has no room, or is paused (`../limits/`).
  *
@@ -14,7 +14,7 @@
 import type { KeyedReport, RetryAfter } from "../../../../protocol/messages/streams/running_tasks.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Check, Feature, HoldBackHooks } from "../../model/feature_hooks.ts";
-import { lacksDirectInput } from "../../model/relayed_results.ts";
+import { lacksDirectInput } from "../../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";

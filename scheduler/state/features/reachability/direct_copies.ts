@@ -1,11 +1,11 @@
 /**
- * Copies results from relayed workers to a TypeScript worker that accepts connections, for the Python tasks
- * that need them: Python workers can't use the relay. Such a task is held back until the copies have arrived.
- * If no worker can take a copy, the task is left to `unreachable_inputs.ts`.
+ * Copies results that only relayed or joined workers hold to a TypeScript worker that Python workers can
+ * dial, for the Python tasks that need them. Such a task is held back until the copies have arrived. If no
+ * worker can take a copy, the task is placed, and its worker fetches the input from the scheduler.
  */
 
 import type { Check, DirectCopyHooks, Feature } from "../../model/feature_hooks.ts";
-import { isOnlyRelayed, lacksDirectInput } from "../../model/relayed_results.ts";
+import { isClosedToPython, lacksDirectInput } from "../../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import { memoryUsed } from "../../model/worker_memory.ts";
@@ -57,7 +57,7 @@ export class DirectCopies implements DirectCopyHooks, Feature {
   }
 
   fetched(ts: TaskState, ws: WorkerState): void { // hot: per copy
-    if (this.asked.size === 0 || ws.isRelayed) return;
+    if (this.asked.size === 0 || !ws.isOpenToPython) return;
     this.asked.delete(ts);
     const ready = ts.waiters.list.filter((dts) => this.has(dts) && !lacksDirectInput(dts));
     this.#m.recommendAll(ready, State.PROCESSING);
@@ -75,7 +75,7 @@ export class DirectCopies implements DirectCopyHooks, Feature {
     const asksAgain = this.#renewal.renew(now, this.asked.size);
     const requests = new AcquireReplicasBatch();
     for (const [ts, { receiver }] of this.asked) {
-      const isNeeded = isOnlyRelayed(ts) && ts.waiters.list.some((dts) => this.has(dts));
+      const isNeeded = isClosedToPython(ts) && ts.waiters.list.some((dts) => this.has(dts));
       if (!isNeeded || receiver.status !== "running" || !this.#canTake(receiver, ts)) this.asked.delete(ts);
       else if (asksAgain) requests.add(receiver, ts);
     }
@@ -100,7 +100,7 @@ export class DirectCopies implements DirectCopyHooks, Feature {
   #assignInputs(ts: TaskState, requests: AcquireReplicasBatch): boolean {
     let isAny = false;
     for (const dts of ts.dependencies.list) {
-      if (!isOnlyRelayed(dts)) continue;
+      if (!isClosedToPython(dts)) continue;
       if (this.asked.receiverOf(dts) === undefined) {
         const receiver = this.#chooseReceiver(dts);
         if (receiver === undefined) continue;
@@ -124,6 +124,7 @@ export class DirectCopies implements DirectCopyHooks, Feature {
   }
 
   #canTake(ws: WorkerState, ts: TaskState): boolean {
-    return !ws.isRelayed && !ws.isExpired && stays(ws) && this.#m.features.reachability.canHave(ws, ts);
+    const isBridge = ws.isOpenToPython && ws.pool.runtime !== "python";
+    return isBridge && !ws.isExpired && stays(ws) && this.#m.features.reachability.canHave(ws, ts);
   }
 }

@@ -7,7 +7,7 @@ import { takeBack } from "../../dispatch/chain_pipelining.ts";
 import { freeValue, isToFetch } from "../../dispatch/worker_accounting.ts";
 import { isLate } from "../../handlers/worker_membership.ts";
 import type { FeatureHooks } from "../../model/feature_hooks.ts";
-import { canDial } from "../../model/relayed_results.ts";
+import { allSourcesFor, canDial } from "../../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Unreachable } from "../../model/stimulus.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
@@ -35,7 +35,6 @@ export function handleUnreachable(m: Machine, ws: WorkerState, { keys, reason }:
  * the worker was told to fetch, so that one worker can't mark all others as unreachable.
  */
 export function fetchFailed(m: Machine, ws: WorkerState, { worker, keys, reason }: FetchFailed): void {
-  const holder = m.workers.get(worker);
   const missing: Key[] = [];
   for (const key of keys) {
     const ts = m.tasks.get(key);
@@ -48,12 +47,15 @@ export function fetchFailed(m: Machine, ws: WorkerState, { worker, keys, reason 
     }
   }
   if (missing.length === 0) return;
+  const asked = workersBehind(m, ws, worker, missing);
   // If the holder's heartbeat is overdue, or it has not rejoined after a restart, the holder is probably busy
   // or dead, so don't record a network fault. The fetching worker will report the failure again later.
-  if (holder !== undefined && (holder.backlog !== null || isLate(m, holder, m.now))) return;
-  const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
-  if (isHolder && holder !== ws && m.features.reachability.add(ws, holder, reason, m.now)) {
-    m.emit({ event: "worker-unreachable", worker: holder.address, reason });
+  if (asked.some((holder) => holder.backlog !== null || isLate(m, holder, m.now))) return;
+  for (const holder of asked) {
+    const isHolder = missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
+    if (isHolder && holder !== ws && m.features.reachability.add(ws, holder, reason, m.now)) {
+      m.emit({ event: "worker-unreachable", worker: holder.address, reason });
+    }
   }
   for (const key of missing) {
     const ts = m.tasks.get(key);
@@ -61,6 +63,16 @@ export function fetchFailed(m: Machine, ws: WorkerState, { worker, keys, reason 
   }
   m.replicasChanged = true;
   refreshWhoHas(m, ws, missing, true);
+}
+
+/** Returns the workers whose results `ws` asks for when it fetches `keys` from the address `source`. */
+function workersBehind(m: Machine, ws: WorkerState, source: Address, keys: readonly Key[]): WorkerState[] {
+  if (source !== ws.schedulerAddress) {
+    const holder = m.workers.get(source);
+    return holder === undefined ? [] : [holder];
+  }
+  const holders = new Set(keys.flatMap((key) => m.tasks.get(key)?.whoHas.list ?? []));
+  return [...holders].filter((holder) => !canDial(ws, holder));
 }
 
 /**
@@ -92,9 +104,7 @@ export function refreshWhoHas(
       moveDependents(m, ts, ws);
     } else {
       // Relayed holders are listed too, because the worker has not got the result from the direct ones.
-      whoHas[key] = isCutOff
-        ? ts.whoHas.list.filter((holder) => canDial(ws, holder)).map(({ address }) => address)
-        : m.features.reachability.holders(ws, ts);
+      whoHas[key] = isCutOff ? allSourcesFor(ws, ts.whoHas.list) : m.features.reachability.sources(ws, ts);
       known = true;
     }
   }

@@ -8,7 +8,7 @@ import { assert } from "../../../../internal/assert.ts";
 import { credentialOf } from "../../../../protocol/messages/types/access_grant.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Feature, ReachabilityHooks, Reader } from "../../model/feature_hooks.ts";
-import { canDial, lacksDirectInput, NO_RELAY_FOR_PYTHON } from "../../model/relayed_results.ts";
+import { allSourcesFor } from "../../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
@@ -48,9 +48,7 @@ export class Reachability implements ReachabilityHooks, Feature {
   }
 
   reroutes(ts: TaskState): boolean { // hot: per task
-    if (this.isFullyConnected(this.#m.now) && ts.unreachableHolders === null && !lacksDirectInput(ts)) {
-      return false;
-    }
+    if (this.isFullyConnected(this.#m.now) && ts.unreachableHolders === null) return false;
     return takeDetour(this.#m, ts);
   }
 
@@ -73,7 +71,6 @@ export class Reachability implements ReachabilityHooks, Feature {
   }
 
   failure(reader: Reader, holder: WorkerState): string | undefined {
-    if (!canDial(reader, holder)) return NO_RELAY_FOR_PYTHON;
     const failures = this.#failures.get(holder);
     if (failures === undefined || reader === holder) return undefined;
     assert(failures.size > 0, "A worker is listed as unreachable, but has no recorded failures");
@@ -94,8 +91,8 @@ export class Reachability implements ReachabilityHooks, Feature {
     return false;
   }
 
-  holders(reader: Reader, { whoHas }: TaskState): Address[] {
-    return [...whoHas].filter((ws) => this.failure(reader, ws) === undefined).map(({ address }) => address);
+  sources(reader: WorkerState, { whoHas }: TaskState): Address[] {
+    return allSourcesFor(reader, whoHas.list.filter((ws) => this.failure(reader, ws) === undefined));
   }
 
   reason(holder: WorkerState): string | undefined {

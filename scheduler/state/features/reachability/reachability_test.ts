@@ -7,12 +7,14 @@ import type { TaskState } from "../../model/task_state.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { SchedulerDriver } from "../../../../tests/support/scheduler/scheduler_driver.ts";
 
+function workerState(name: string, owner: string): WorkerState {
+  return { address: name as Address, info: { owner }, pool: { runtime: "deno" } } as WorkerState;
+}
+
 /** Workers a to e, and the scheduler itself. */
 const READERS: Readonly<Record<string, Reader>> = Object.fromEntries([
   ["scheduler", null],
-  ..."abcde".split("").map((name) =>
-    [name, { address: name as Address, info: { owner: name < "d" ? name : "one" } } as WorkerState] as const
-  ),
+  ..."abcde".split("").map((name) => [name, workerState(name, name < "d" ? name : "one")] as const),
 ]);
 const worker = (name: string): WorkerState => READERS[name] as WorkerState;
 
@@ -105,11 +107,12 @@ Deno.test("Reachability reports whether a failure is new, and from where a resul
   const add = (reader: string) => reach.add(READERS[reader] as Reader, worker("b"), "again", 200);
   assertEquals([add("a"), add("scheduler")], [false, true]);
   assertEquals([reach.isFullyConnected(400), reach.failure(worker("a"), worker("b"))], [false, "again"]);
-  const held = { whoHas: new Set([worker("b"), worker("c")]) } as unknown as TaskState;
+  const both = [worker("b"), worker("c")];
+  const held = { whoHas: Object.assign(new Set(both), { list: both }) } as unknown as TaskState;
   const alone = { whoHas: new Set([worker("b")]) } as unknown as TaskState;
   assertEquals(["a", "b"].map((name) => reach.canHave(worker(name), alone)), [false, true]);
   assertEquals(["a", "b"].map((name) => reach.canHave(worker(name), held)), [true, true]);
-  assertEquals(["a", "b"].map((name) => reach.holders(worker(name), held).join("")), ["c", "bc"]);
+  assertEquals(["a", "b"].map((name) => reach.sources(worker(name), held).join("")), ["c", "bc"]);
   assertEquals([reach.reason(worker("b")), reach.reason(worker("c"))], ["again", undefined]);
   assertEquals([reach.reason(worker("b")) !== undefined, reach.reason(worker("c")) !== undefined], [
     true,

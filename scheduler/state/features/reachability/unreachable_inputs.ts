@@ -7,7 +7,6 @@
 import { assert } from "../../../../internal/assert.ts";
 import { InputUnreachable } from "../../model/errors.ts";
 import type { Reader } from "../../model/feature_hooks.ts";
-import { lacksDirectInput } from "../../model/relayed_results.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
@@ -51,7 +50,7 @@ function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   const doubtful = [...ts.dependencies].filter((dts) =>
     [...dts.whoHas].every((ws) => m.features.reachability.reason(ws) !== undefined)
   );
-  if (doubtful.length === 0 && ts.unreachableHolders === null && !lacksDirectInput(ts)) return null;
+  if (doubtful.length === 0 && ts.unreachableHolders === null) return null;
   const allowed = allowedWorkers(m, ts);
   const [first] = allowed;
   if (first === undefined) return null;

@@ -1,7 +1,7 @@
 /** Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`). */
 
 import { assert } from "../../../../internal/assert.ts";
-import { slowdownOf } from "../../model/relayed_results.ts";
+import { slowdownOf } from "../../model/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { TaskState } from "../../model/task_state.ts";
 
