@@ -45,6 +45,7 @@ import { Relay } from "./relay/relay.ts";
 import { checkSpeaksFor, isOwnNanny } from "./streams/authorization.ts";
 import { FanOutRequests } from "./handlers/fan_out_requests.ts";
 import { announceAddress, logEvent } from "./streams/event_log.ts";
+import { limitedByHost } from "./handlers/gather_limit.ts";
 import { Gatherer } from "./handlers/gatherer.ts";
 import { GraphSpans } from "./driver/graph_spans.ts";
 import { schedulerIdentity } from "./handlers/identity.ts";
@@ -333,7 +334,10 @@ export class SchedulerServer {
         context: commOptions.context,
         jobRefusal: jobAccess.refusal.bind(jobAccess),
       }),
-      operations: serve(SCHEDULER_OPERATIONS, operations),
+      operations: serve(SCHEDULER_OPERATIONS, {
+        ...operations,
+        gather: limitedByHost(operations.gather, state.tasks, backlogs.bytesPerHost),
+      }),
       takesChannels: true,
     });
   }

@@ -36,6 +36,7 @@ type AnswerOf<Row> = Row extends { readonly answer: "stream" } ? Promise<void>
   : Row extends { readonly answer: "parts" } ? AsyncIterable<ReplyOf<Row>>
   : Row extends { readonly answer: "question" } ? MaybeLater<ReplyOf<Row> | Entries>
   : Row extends { readonly answer: "counted" } ? MaybeLater<ReplyOf<Row> | typeof DONT_REPLY | ReadAhead>
+  : Row extends { readonly answer: "large" } ? MaybeLater<ReplyOf<Row> | typeof DONT_REPLY>
   : MaybeLater<ReplyOf<Row>>;
 
 type MaybeLater<T> = T | Promise<T>;
