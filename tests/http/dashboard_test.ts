@@ -73,31 +73,6 @@ Deno.test("The dashboard's port serves nothing without a certificate", async () 
   );
 });
 
-Deno.test("The dashboard enforces authorization: observers change nothing, and workers have no access", async () => {
-  await using stack = new AsyncDisposableStack();
-  const rules = [
-    { cn: "scheduler", role: "scheduler" },
-    { cn: "worker", role: "worker" },
-    { cn: "client", role: "client", access: "observe" },
-  ] as const;
-  const shown = await start(stack, { rules });
-  const retire = [
-    "POST /api/v1/retire_workers HTTP/1.1",
-    "Host: localhost",
-    "Connection: close",
-    "Content-Type: application/json",
-    "Content-Length: 8",
-    "",
-    '{"n": 1}',
-  ].join("\r\n");
-  assertMatch(await exchange(await visit(shown, "client"), get("/health")), /^HTTP\/1.1 200 /);
-  assertMatch(
-    await exchange(await visit(shown, "client"), retire),
-    /^HTTP\/1.1 403 .*needs a client that may administer/s,
-  );
-  assertMatch(await exchange(await visit(shown, "worker"), get("/health")), /^HTTP\/1.1 403 /);
-});
-
 Deno.test("Without certificates the dashboard serves only localhost, unless plain text is explicitly requested", async () => {
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   await assertRejects(

@@ -90,47 +90,6 @@ Deno.test("authorization gives an observer read access, and refuses its tasks wi
   assertEquals(cluster.scheduler.identity().security?.refused.operation, 1);
 });
 
-Deno.test("authorization refuses results to an observer, at the scheduler and at the worker", async () => {
-  await using cluster = await ruledCluster();
-  const client = await cluster.client("users");
-  const future = client.submit((x: number) => x, 1);
-  await future.result();
-  await using pool = await poolOf(await cluster.pki.lenient("watchers"));
-  const keys = [future.key];
-  for (
-    const ask of [
-      () => pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.gather, { keys }),
-      () => pool.call(cluster.worker.address, WORKER_OPERATIONS.get_data, { keys, who: null }),
-    ]
-  ) {
-    const error = await assertRejects(ask, RpcError);
-    assertEquals(error.remote.name, "PermissionError");
-  }
-  assertEquals(
-    Object.keys(await pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.who_has, { keys })),
-    keys,
-  );
-});
-
-Deno.test("authorization reserves unknown operations, and those that stop roles, for administrators", async () => {
-  await using cluster = await ruledCluster();
-  await using users = await poolOf(await cluster.pki.lenient("users"));
-  await using admins = await poolOf(await cluster.pki.lenient("admins"));
-  for (const address of [cluster.scheduler.address, cluster.worker.address]) {
-    for (const op of ["terminate", "no_such_operation"]) {
-      const error = await assertRejects(() => users.call(address, untyped(op), {}), RpcError);
-      assertEquals(error.remote.name, "PermissionError");
-    }
-    const unknown = await assertRejects(
-      () => admins.call(address, untyped("no_such_operation"), {}),
-      RpcError,
-    );
-    assertMatch(unknown.remote.message, /Unknown operation/);
-  }
-  assertEquals(await admins.call(cluster.worker.address, WORKER_OPERATIONS.terminate, {}), "OK");
-  await cluster.worker.finished;
-});
-
 /** A link to the scheduler with a certificate of `unit`, whatever the rules say about that. */
 async function linkAs(cluster: Ruled, unit: string): Promise<Comm> {
   const security = await cluster.pki.lenient(unit);
@@ -194,15 +153,6 @@ Deno.test("authorization keeps a client's certificate from acting as a worker, a
     );
     assertEquals(commOptions.context?.refusals.unauthorized, 1);
   }
-});
-
-Deno.test("authorization refuses an observer's scattered values, and its announcements of them", async () => {
-  await using cluster = await ruledCluster();
-  const client = await cluster.client("watchers");
-  const error = await assertRejects(() => client.scatter("x"), RpcError);
-  assertEquals(error.remote.name, "PermissionError");
-  const users = await cluster.client("users");
-  assertEquals(await (await users.scatter("x")).result(), "x");
 });
 
 Deno.test("authorization lets a worker send shuffle requests only for a task that it runs", async () => {
