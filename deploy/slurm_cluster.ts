@@ -17,7 +17,7 @@ import { SHELL, SlurmCommands } from "../launcher/slurm/commands.ts";
 import { describeLog, logPath } from "../launcher/slurm/job_log.ts";
 import { JobQueue } from "../launcher/slurm/job_queue.ts";
 import { directivesOf, jobScript } from "../launcher/slurm/job_script.ts";
-import { HIDDEN_TASK_LINE, taskLine } from "../launcher/slurm/job_task.ts";
+import { HIDDEN_TOKEN_LINE, tokenLine } from "../launcher/slurm/job_task.ts";
 import type { JobTokens } from "../launcher/slurm/job_tokens.ts";
 import { jobRequestOf, type SlurmClusterOptions } from "../launcher/slurm/options.ts";
 import type { ClusterRole, StartWorker } from "../launcher/spec.ts";
@@ -69,7 +69,7 @@ export class SlurmCluster extends Cluster {
     // Loaded lazily, as the scheduler is, because most programs that import this package need neither.
     const tokens = await (await import("../launcher/slurm/job_tokens.ts")).JobTokens.make();
     const slurm = new SlurmCommands(directivesOf(request), systemClock);
-    const shown = jobScript(request, HIDDEN_TASK_LINE);
+    const shown = jobScript(request, HIDDEN_TOKEN_LINE);
 
     const owned = new AsyncDisposableStack();
     owned.use(quietness(options.silenceLogs ?? "warning", config));
@@ -95,8 +95,7 @@ export class SlurmCluster extends Cluster {
         interface: options.interface,
         denoFlags: options.remoteFlags ?? [],
       } as const;
-      const script = async () =>
-        jobScript(request, taskLine({ ...task, join: await tokens.issue(name, scheduler) }));
+      const script = async () => jobScript(request, tokenLine(await tokens.issue(name, scheduler, task)));
       const job = jobs.submit(name, script, signal);
       // Also if `sbatch` fails, which may have submitted the job nevertheless.
       const withdraw = () => tokens.withdraw(name);
@@ -124,7 +123,7 @@ export class SlurmCluster extends Cluster {
     return new SlurmCluster(lifecycle, shown);
   }
 
-  /** Returns the script of each job, with a placeholder for the worker's settings and token. */
+  /** Returns the script of each job, with a placeholder for the worker's token. */
   jobScript(): string {
     return this.#script;
   }
@@ -159,7 +158,7 @@ async function startScheduler(
   const { SchedulerServer } = await import("../scheduler/scheduler_server.ts");
   const scheduler = await SchedulerServer.start(
     { ...port, ...schedulerOptions, ...host && { host }, ...own, security: tokens.schedulerSecurity },
-    { redeemToken: (id) => tokens.redeem(id) },
+    { tokens },
   );
   const { address } = scheduler;
   if ((host ?? schedulerOptions.contactAddress) !== undefined || !isLoopback(addressHost(address))) {

@@ -77,6 +77,7 @@ import { Streams } from "./streams/streams.ts";
 import { WorkerMachines } from "./streams/worker_machines.ts";
 import type { WorkerDescription } from "./state/model/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
+import type { ClusterTokens } from "./join/certificate_requests.ts";
 import { Joining } from "./join/joining.ts";
 import { TokenRecords } from "./join/token_records.ts";
 import { JournalWriter } from "./journal/journal_writer.ts";
@@ -102,8 +103,8 @@ export interface SchedulerParts {
   readonly onRecord?: (line: string) => void;
   /** Opens the journal that the option `journal` names. Default: an SQLite file. */
   readonly openJournal?: (path: string) => Promise<JournalStore>;
-  /** Uses up a join token, and returns whether it was still unused. Default: tokens can be used again. */
-  readonly redeemToken?: (id: string) => boolean;
+  /** The single-use tokens of a cluster's own workers. Default: none. */
+  readonly tokens?: ClusterTokens;
 }
 
 /** An open journal, and what it contained. */
@@ -260,7 +261,7 @@ export class SchedulerServer {
       { context: commOptions.context, state, driver, peers, clock, records },
       settings.join,
       facts,
-      parts.redeemToken,
+      parts.tokens,
     );
     const { refusals } = this.#credentials;
     const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay };

@@ -33,8 +33,8 @@ export function directivesOf(request: JobRequest): string[] {
   return [...own, ...request.directives];
 }
 
-/** Returns the script. `taskLine` is the comment with the worker's instructions. */
-export function jobScript(request: JobRequest, taskLine: string): string {
+/** Returns the script. `tokenLine` is the comment with the worker's token. */
+export function jobScript(request: JobRequest, tokenLine: string): string {
   const { memoryMib = 0, deno, flags } = request;
   const module = packageModule("launcher/slurm/job_entry.ts", request.packageUrl);
   // Directives may have changed the request, so the worker also gets what Slurm has granted.
@@ -43,7 +43,7 @@ export function jobScript(request: JobRequest, taskLine: string): string {
   return [
     "#!/bin/bash",
     ...directivesOf(request).map((directive) => `#SBATCH ${quoted(directive)}`),
-    taskLine, // before the prologue, so that neither `set -v` nor an open here-document prints it
+    tokenLine, // before the prologue, so that neither `set -v` nor an open here-document prints it
     PRIVATE_LOGS,
     ...request.prologue,
     "", // ends a line of the prologue that is continued by mistake

@@ -4,19 +4,22 @@
  * longer than its job lives. The worker makes its own key.
  */
 
+import { toLine } from "../../runtime/processes/messages.ts";
+import type { ClusterTokens } from "../../scheduler/join/certificate_requests.ts";
 import { type IssuerPairs, makeIssuers } from "../../security/join/issuers.ts";
 import { encodeToken, makeToken } from "../../security/join/token.ts";
 import { temporaryAuthority } from "../../security/material/temporary_certificates.ts";
 import { type Security, temporarySecurity } from "../../security/security.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
+import type { JobTask } from "./job_task.ts";
 
 /** Issues the tokens of one cluster, and knows which of them are unused. */
-export class JobTokens {
+export class JobTokens implements ClusterTokens {
   /** The temporary certificates of the cluster and its clients. */
   readonly security: Security;
   readonly #issuers: IssuerPairs;
-  /** The tokens that are neither used nor withdrawn: the names of their workers, by id. */
-  readonly #unused = new Map<string, string>();
+  /** The tokens that are neither used nor withdrawn, by id: their workers' names and unfetched settings. */
+  readonly #unused = new Map<string, { readonly name: string; readonly settings?: string }>();
 
   private constructor(security: Security, issuers: IssuerPairs) {
     this.security = security;
@@ -41,8 +44,8 @@ export class JobTokens {
     };
   }
 
-  /** Returns the token with which the worker `name` joins the scheduler at `address`. */
-  async issue(name: string, address: string): Promise<string> {
+  /** Returns the token with which the worker `name` fetches `task`, and joins at `address`. */
+  async issue(name: string, address: string, task: JobTask): Promise<string> {
     const { tlsCaFile: ca = "", tlsSchedulerCert = "" } = this.security;
     const token = await makeToken({
       issuer: this.#issuers.token,
@@ -52,16 +55,21 @@ export class JobTokens {
       ttlMs: Infinity, // a job may wait without a limit
       allowSubmit: true, // as on the workers of the other clusters
     });
-    this.#unused.set(token.id, name);
+    this.#unused.set(token.id, { name, settings: toLine(task) });
     return encodeToken(token);
   }
 
   /** Makes the token of the worker `name` worthless. If the worker has joined, it stays. */
   withdraw(name: string): void {
-    for (const [id, worker] of this.#unused) if (worker === name) this.#unused.delete(id);
+    for (const [id, worker] of this.#unused) if (worker.name === name) this.#unused.delete(id);
   }
 
-  /** Uses up the token with this id. Returns false if it was used or withdrawn before. */
+  takeSettings(id: string): string | undefined {
+    const worker = this.#unused.get(id);
+    if (worker !== undefined) this.#unused.set(id, { name: worker.name });
+    return worker?.settings;
+  }
+
   redeem(id: string): boolean {
     return this.#unused.delete(id);
   }

@@ -22,15 +22,22 @@ const REQUESTERS = {
   },
 } as const;
 
-/** Called with the id of a valid token that asks to join. Returns false if the token is used up. */
-export type RedeemToken = (id: string) => boolean;
+/** The tokens of a cluster that makes one for each worker that it starts. */
+export interface ClusterTokens {
+  /** Called with the id of a valid token that asks to join. Returns false if the token is used up. */
+  redeem(id: string): boolean;
+  /** Returns the settings of a token's worker, once; undefined after that, or if the token is used up. */
+  takeSettings(id: string): string | undefined;
+}
+
+const USED = "was already used, or its job has ended";
 
 /** Answers the requests for certificates. */
 export class CertificateRequests {
   readonly #context: TlsContext | undefined;
   readonly #clock: Clock;
   readonly #lifetimeMs: number;
-  readonly #redeemToken: RedeemToken;
+  readonly #tokens: ClusterTokens | undefined;
   readonly #records: TokenRecords;
   readonly #queue: SigningQueue;
 
@@ -39,15 +46,29 @@ export class CertificateRequests {
     context: TlsContext | undefined,
     clock: Clock,
     lifetimeMs: number,
-    redeemToken: RedeemToken,
+    tokens: ClusterTokens | undefined,
     records: TokenRecords,
   ) {
     this.#records = records;
     this.#context = context;
     this.#clock = clock;
     this.#lifetimeMs = lifetimeMs;
-    this.#redeemToken = redeemToken;
+    this.#tokens = tokens;
     this.#queue = new SigningQueue(clock);
+  }
+
+  /**
+   * Returns the settings of the worker that a cluster has made the peer's token for.
+   *
+   * @throws {Error} A `PermissionError` if there are none, or they were fetched before.
+   */
+  settings(comm: Comm): string {
+    const { kind, id = "" } = comm.tls?.peer.joined ?? {};
+    const tokens = kind === "token" ? this.#tokens : undefined;
+    const settings = tokens?.takeSettings(id);
+    if (settings !== undefined) return settings;
+    const why = tokens === undefined ? "only the token of a Slurm job has settings" : `${id} ${USED}`;
+    throw refusal(comm, "worker_settings", why, this.#context?.refusals);
   }
 
   /**
@@ -66,8 +87,8 @@ export class CertificateRequests {
     if (joined.kind === "token" && !(Date.parse(validTo) > this.#clock.time() * 1000)) {
       throw refusal(comm, op, `${joined.id} expired at ${validTo}; make a new token`, context.refusals);
     }
-    if (joined.kind === "token" && !this.#redeemToken(joined.id)) {
-      throw refusal(comm, op, `${joined.id} was already used, or its job has ended`, context.refusals);
+    if (joined.kind === "token" && this.#tokens?.redeem(joined.id) === false) {
+      throw refusal(comm, op, `${joined.id} ${USED}`, context.refusals);
     }
     // Grouped by token, because its holder can get any number of worker ids.
     await this.#queue.turn(`${op} ${joined.token}`, signal);

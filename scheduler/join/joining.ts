@@ -9,7 +9,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { JoinSettings } from "../driver/options.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
-import { CertificateRequests, type RedeemToken } from "./certificate_requests.ts";
+import { CertificateRequests, type ClusterTokens } from "./certificate_requests.ts";
 import { CertificatesBelowCa } from "./certificates_below_ca.ts";
 import { type RevocationHost, Revocations } from "./revocations.ts";
 import { listTokens } from "./token_list.ts";
@@ -37,11 +37,11 @@ export class Joining {
     host: JoinHost,
     { lifetimeMs }: JoinSettings,
     facts: StoredFacts,
-    redeemToken: RedeemToken = () => true,
+    tokens: ClusterTokens | undefined,
   ) {
     const { context, peers, clock, records } = host;
     this.#host = host;
-    const requests = new CertificateRequests(context, clock, lifetimeMs, redeemToken, records);
+    const requests = new CertificateRequests(context, clock, lifetimeMs, tokens, records);
     const updates = this.#updates = context && new TrustUpdates(context, peers);
     if (context?.acceptsJoins === true) records.warnOfUnread();
     const revocations = context && updates &&
@@ -50,6 +50,7 @@ export class Joining {
     this.handlers = {
       get_trust: () => updates?.current ?? { revoked: [] },
       join_cluster: (request, comm, signal) => requests.answer(request, comm, signal),
+      worker_settings: (_, comm) => requests.settings(comm),
       renew_certificate: (request, comm, signal) => {
         const joined = comm.tls?.peer.joined;
         if (joined !== undefined) this.belowCa?.saw(joined);

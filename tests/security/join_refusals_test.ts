@@ -247,7 +247,8 @@ for (const [rules, more] of [["with", { authorization: PKI.rules }], ["without",
     for (const op of ops.filter((op) => op !== "join_cluster")) {
       await using comm = await dial(scheduler.address, options);
       const reply = await call(comm, untyped(op), {}).then(JSON.stringify, messageOf);
-      assertMatch(reply, /is a join token/, `${op}: ${reply}`);
+      const why = op === "worker_settings" ? /only the token of a Slurm job/ : /is a join token/;
+      assertMatch(reply, why, `${op}: ${reply}`);
     }
   });
 }

@@ -17,7 +17,10 @@ import {
   Worker,
 } from "../../mod.ts";
 import { SlurmCommands } from "../../launcher/slurm/commands.ts";
-import { taskIn } from "../../launcher/slurm/job_task.ts";
+import { systemPlatform } from "../../comm/core/injected_dependencies.ts";
+import { decodeToken, encodeToken } from "../../security/join/token.ts";
+import { Enrolment } from "../../worker/join/enrolment.ts";
+import { tokenIn } from "../../launcher/slurm/job_task.ts";
 import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
@@ -160,15 +163,17 @@ Deno.test("SlurmCluster passes text to Slurm unchanged, and the token only in th
   assertEquals([...Deno.readDirSync(outer.path)].length, 1);
 
   const script = await sh("scontrol", "write", "batch_script", id, "-");
-  const [secret = ""] = /(?<=^# dask-worker: ).*/m.exec(script) ?? [];
-  assertEquals(script.replace(secret, "(the worker's settings and join token)"), cluster.jobScript().trim());
-  assert(!atob(secret).includes("PRIVATE KEY"));
+  const secret = tokenIn(script);
+  assertEquals(script.replace(secret, "(the worker's join token)"), cluster.jobScript().trim());
+  assertEquals(encodeToken(decodeToken(secret)), secret, "the script has more than a token");
+  const log = `${logDirectory}/dask-worker-${id}.log`;
+  assertEquals((Deno.statSync(log).mode ?? 0) & 0o777, 0o600);
 
   // The namespace has only the processes of these tests. The patterns are in a file, not in arguments.
-  const patterns = test.folder.file("patterns", `${secret.slice(0, 60)}\n${taskIn(script).join}\n`);
+  const patterns = test.folder.file("patterns", `${secret.slice(-60)}\n`);
   const search = 'grep -lsrFf "$0" "$0" "$1" /proc/[0-9]*/cmdline /proc/[0-9]*/environ; true';
   assertEquals(await sh("sh", "-c", search, patterns, logDirectory), patterns);
-  assertStringIncludes(Deno.readTextFileSync(`${logDirectory}/dask-worker-${id}.log`), "+ exec");
+  assertStringIncludes(Deno.readTextFileSync(log), "+ exec");
 
   const untrusted = { ...await Security.temporary(), tlsCaFile: cluster.security?.tlsCaFile ?? "" };
   await assertRejects(
@@ -182,7 +187,7 @@ Deno.test("SlurmCluster's tokens are worthless once their job has joined, was ca
   const { cluster, client } = test;
   const scaled = assertRejects(() => cluster.scale(3), DistributedError, "CANCELLED");
   const ids = await untilJobs(3, "pending");
-  const tokenOf = async (id: string) => taskIn(await sh("scontrol", "write", "batch_script", id, "-")).join;
+  const tokenOf = async (id: string) => tokenIn(await sh("scontrol", "write", "batch_script", id, "-"));
   const tokens = await Promise.all(ids.map(tokenOf));
   const [joined = "", ...others] = ids;
   await sh("scancel", ...others);
@@ -197,6 +202,8 @@ Deno.test("SlurmCluster's tokens are worthless once their job has joined, was ca
 
   for (const join of tokens) {
     await assertRejects(() => Worker.start(undefined, { join }), Error, "already used, or its job has ended");
+    const settings = () => new Enrolment(undefined, {}, systemPlatform).settings(decodeToken(join));
+    await assertRejects(settings, Error, "already used, or its job has ended");
   }
   // The worker's identity outlives its process, which therefore needs no token.
   await client.restart();

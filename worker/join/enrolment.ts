@@ -1,5 +1,6 @@
 /** Obtains a joined worker's certificates at start-up: by renewing its stored identity, or by its token. */
 
+import type { Comm } from "../../comm/core/comm.ts";
 import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
@@ -119,11 +120,26 @@ export class Enrolment {
     }
   }
 
-  async #join(token: JoinToken): Promise<Enrolled> {
+  /**
+   * Fetches the settings that a cluster keeps for the worker of `token`. It does not use the token up.
+   *
+   * @throws {Error} If the scheduler refuses the token or has no settings for it, or after `deathTimeout`.
+   */
+  settings(token: JoinToken): Promise<string> {
+    const ask = (comm: Comm, signal?: AbortSignal) => call(comm, JOIN_OPERATIONS.worker_settings, {}, signal);
+    return this.#asToken(token, (commOptions) => this.#ask(token.address, commOptions, ask));
+  }
+
+  #join(token: JoinToken): Promise<Enrolled> {
+    const { join_cluster } = JOIN_OPERATIONS;
+    return this.#asToken(token, (commOptions) => this.#request(join_cluster, token.id, token, commOptions));
+  }
+
+  /** Calls `request` with the options that present `token`, and explains a refusal. */
+  async #asToken<T>(token: JoinToken, request: (commOptions: CommOptions) => Promise<T>): Promise<T> {
     const context = await tokenContext(token, localSecurity(this.#options));
     try {
-      const commOptions = commOptionsWith(context, "client", this.#options);
-      return await this.#request(JOIN_OPERATIONS.join_cluster, token.id, token, commOptions);
+      return await request(commOptionsWith(context, "client", this.#options));
     } catch (error) {
       const why = this.#hasExpired(token)
         ? `it expired at ${token.expires.toISOString()}`
@@ -143,22 +159,32 @@ export class Enrolment {
     contact: ClusterContact,
     commOptions: CommOptions,
   ): Promise<Enrolled> {
-    this.#checkAddress(contact.address);
-    const [platform, { signal, deathTimeout }] = [this.#platform, this.#options];
-    const place = { address: contact.address as Address, isPlainByDefault: false };
     const { key, request } = await makeRequest(requester);
-    const reply = await startWithRetries(async (timeout) => {
+    const ask = (comm: Comm, signal?: AbortSignal) => call(comm, operation, { request }, signal);
+    const reply = await this.#ask(contact.address, commOptions, ask);
+    checkClock(reply.certificates.worker);
+    return { identity: identityFrom(contact, key, reply), trust: reply.trust };
+  }
+
+  /** Calls `ask` with a connection to the scheduler, and waits for one that is not up yet. */
+  #ask<T>(
+    address: string,
+    commOptions: CommOptions,
+    ask: (comm: Comm, signal?: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    this.#checkAddress(address);
+    const [platform, { signal, deathTimeout }] = [this.#platform, this.#options];
+    const place = { address: address as Address, isPlainByDefault: false };
+    return startWithRetries(async (timeout) => {
       using search = new SchedulerSearch(place, { signal, timeout, commOptions, platform, logger });
       await using comm = await search.reach();
-      return await call(comm, operation, { request }, search.signal).catch((error) => {
+      return await ask(comm, search.signal).catch((error) => {
         // Wait for the successor of a scheduler that is closing.
         throw error instanceof RpcError && isOutage(error)
           ? new CommClosed(place.address, error.message)
           : error;
       });
     }, { clock: platform.clock, logger, signal, timeout: deathTimeout });
-    checkClock(reply.certificates.worker);
-    return { identity: identityFrom(contact, key, reply), trust: reply.trust };
   }
 
   #checkAddress(address: string): void {

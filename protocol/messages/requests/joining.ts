@@ -192,6 +192,12 @@ export const JOIN_OPERATIONS = named({
     reply: expecting("certificates, and whom to trust", isJoined),
     mayWait: true,
   },
+  "worker_settings": {
+    access: TOKENS,
+    answer: "question",
+    request: () => ({ op: "worker_settings" as const }),
+    reply: expecting("a worker's settings, as text", isString),
+  },
   "renew_certificate": {
     access: WORKERS,
     answer: "small",

@@ -530,6 +530,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     {},
     kind(same({ revoked: [] }, { revoked: ["1f"], roots: ["PEM"] }), [null, { revoked: [], roots: "PEM" }]),
   ],
+  worker_settings: [{}, kind(same("{}"), [null, 1])],
   list_tokens: [
     {},
     kind(same({ tokens: [], revoked: [{ id: "1f" }] }), [null, { tokens: [{}], revoked: [] }]),

@@ -428,6 +428,7 @@ function ownMessages(): unknown[] {
     { op: "get_trust" },
     { op: "renew_certificate", request: { publicKey: new Uint8Array(91), proof: new Uint8Array(64) } },
     { op: "list_tokens" },
+    { op: "worker_settings" },
     { op: "revoke", kind: "worker", name: "nobody" },
     [{ op: "trust-changed", trust: { revoked: [], crls: [] } }],
     { op: "list_files", paths: ["no-such-file"], directory: "/", detail: "files", process: "p", workers: [] },
