@@ -23,7 +23,7 @@ import { Watchers } from "../futures/watchers.ts";
 import type { ClientState } from "../state/client_state.ts";
 import type { ClientEffects } from "../state/effects.ts";
 import type { KeyRefId, KeyState } from "../state/key_state.ts";
-import type { PendingWork } from "../../protocol/messages/streams/pending_work.ts";
+import type { PendingWork } from "../../protocol/messages/types/pending_work.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 
 const FLUSH: ClientStimulus = { op: "flush" };

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { PENDING_WORK_MS, type PendingWork } from "../../protocol/messages/streams/pending_work.ts";
+import { PENDING_WORK_MS, type PendingWork } from "../../protocol/messages/types/pending_work.ts";
 import { type ClosingWork, waitWhileClosing } from "./close_wait.ts";
 import type { Session } from "./session.ts";
 

@@ -12,7 +12,7 @@ import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../protocol/messages/types/programs.ts";
-import { PENDING_WORK_MS } from "../../protocol/messages/streams/pending_work.ts";
+import { PENDING_WORK_MS } from "../../protocol/messages/types/pending_work.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/slots.ts";
 import { Programs, Tenancy } from "../executor/programs.ts";

@@ -20,7 +20,7 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { StartProxy } from "./connection_proxy.ts";
 import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
 import type { KeyedReport, PermitsGranted } from "../../protocol/messages/streams/running_tasks.ts";
-import type { PendingWork, ProgramWork } from "../../protocol/messages/streams/pending_work.ts";
+import type { PendingWork, ProgramWork } from "../../protocol/messages/types/pending_work.ts";
 import type { Programs } from "./programs.ts";
 
 /** Calls of one actor by tasks. */

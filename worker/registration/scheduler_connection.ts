@@ -27,7 +27,7 @@ import { type CommandEffects, SchedulerCommands } from "../driver/scheduler_comm
 import { Heartbeats } from "./heartbeats.ts";
 import { inRetiringGroups, type LeaveOptions, moveResults } from "./retirement.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
-import type { ProgramWork } from "../../protocol/messages/streams/pending_work.ts";
+import type { ProgramWork } from "../../protocol/messages/types/pending_work.ts";
 import { PendingWorkTable } from "../../protocol/messages/streams/pending_work_table.ts";
 import type { KeyedReport } from "../../protocol/messages/streams/running_tasks.ts";
 import { TaskOutputSender } from "./task_output_sender.ts";

@@ -1,7 +1,7 @@
 /** Requests with which a closing client or cluster finds out what to wait for. Dask has neither. */
 
 import type { TaskReason } from "../monitoring/cluster_info.ts";
-import { isPendingWork, type PendingWork } from "../streams/pending_work.ts";
+import { isPendingWork, type PendingWork } from "../types/pending_work.ts";
 import {
   checkKeys,
   checkName,

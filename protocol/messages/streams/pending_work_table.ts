@@ -6,7 +6,7 @@ import {
   type PendingWork,
   type PendingWorkChanged,
   type ProgramWork,
-} from "./pending_work.ts";
+} from "../types/pending_work.ts";
 import type { ProgramId } from "../types/programs.ts";
 
 /** The pending work of each program, by its source. */

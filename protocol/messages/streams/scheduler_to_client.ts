@@ -3,7 +3,7 @@
  * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
  */
 
-import { parsePendingWork } from "./pending_work.ts";
+import { parsePendingWork } from "../types/pending_work.ts";
 import type { Position } from "../functions/task_frames.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
 import {

@@ -7,7 +7,7 @@ import type { Serialized } from "../../msgpack/serialized.ts";
 import type { CloseStream } from "./client_to_scheduler.ts";
 import { parseJobPrograms } from "./detached_programs.ts";
 import { parseProgramOutput, parseTaskOutput } from "./job_output.ts";
-import { parsePendingWork } from "./pending_work.ts";
+import { parsePendingWork } from "../types/pending_work.ts";
 import { parsePermitsUsed, parseRetryAfter, parseRowsCounted } from "./running_tasks.ts";
 import {
   type Address,

@@ -18,7 +18,7 @@ import { RequestError } from "../../state/model/extension_requests.ts";
 import { workersToClose } from "../../state/features/retirement/workers_to_close.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { explain, rootCauseOf } from "./explain.ts";
-import type { PendingWork } from "../../../protocol/messages/streams/pending_work.ts";
+import type { PendingWork } from "../../../protocol/messages/types/pending_work.ts";
 import type { UnfinishedTasks } from "../../../protocol/messages/requests/closing.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { poolOf } from "../../state/model/task_classification.ts";

@@ -5,7 +5,7 @@ import {
   mostImportant,
   type PendingWork,
   type PendingWorkChanged,
-} from "../../../protocol/messages/streams/pending_work.ts";
+} from "../../../protocol/messages/types/pending_work.ts";
 import { PendingWorkTable } from "../../../protocol/messages/streams/pending_work_table.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import {

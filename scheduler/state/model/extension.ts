@@ -18,7 +18,7 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
-import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/types/pending_work.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Job } from "./job.ts";

@@ -6,7 +6,7 @@ import type { LedgerMemory } from "../../../runtime/memory/ledger.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { Profile } from "../../../protocol/messages/monitoring/profile.ts";
 import type { PermitsGranted, TaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
-import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/types/pending_work.ts";
 import type { ConsoleReport } from "../output_limit.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../../protocol/messages/types/field_validators.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import { isLineLevel } from "../../../protocol/messages/streams/job_output.ts";
-import { parsePendingWork } from "../../../protocol/messages/streams/pending_work.ts";
+import { parsePendingWork } from "../../../protocol/messages/types/pending_work.ts";
 import { parseTaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";

@@ -15,7 +15,7 @@ import {
 } from "../connection_proxy.ts";
 import type { ExecutorOptions } from "../executor.ts";
 import type { PermitsGranted } from "../../../protocol/messages/streams/running_tasks.ts";
-import type { PendingWorkChanged } from "../../../protocol/messages/streams/pending_work.ts";
+import type { PendingWorkChanged } from "../../../protocol/messages/types/pending_work.ts";
 import { logFromTask } from "../failure_and_output_reports.ts";
 import { Tenancy } from "../programs.ts";
 import type { Exit, Outcomes } from "../supervisor/events.ts";

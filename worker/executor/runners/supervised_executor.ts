@@ -12,7 +12,7 @@ import {
   mostImportant,
   type PendingWork,
   type ProgramWork,
-} from "../../../protocol/messages/streams/pending_work.ts";
+} from "../../../protocol/messages/types/pending_work.ts";
 import { PendingWorkTable } from "../../../protocol/messages/streams/pending_work_table.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { NOBODY, SLOTS } from "../channel/slots.ts";

@@ -2,7 +2,7 @@
  * The supervisor's runners: decides when one is started, replaced in good order, kept as a spare or closed.
  */
 
-import { PENDING_WORK_MS } from "../../../protocol/messages/streams/pending_work.ts";
+import { PENDING_WORK_MS } from "../../../protocol/messages/types/pending_work.ts";
 import type { Threads } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 import type { Instruction } from "./events.ts";

@@ -5,7 +5,7 @@ import fs from "node:fs";
 import type { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import process from "node:process";
-import type { WorkKind } from "../../../../protocol/messages/streams/pending_work.ts";
+import type { WorkKind } from "../../../../protocol/messages/types/pending_work.ts";
 import type { StateOf, WorkTracker } from "./work_tracker.ts";
 
 /** Matches the names of the file functions that change nothing. */

@@ -15,7 +15,7 @@ import {
   type PendingWork,
   type PendingWorkChanged,
   type WorkKind,
-} from "../../../../protocol/messages/streams/pending_work.ts";
+} from "../../../../protocol/messages/types/pending_work.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../../../protocol/messages/types/programs.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";

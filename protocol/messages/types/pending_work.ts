@@ -4,8 +4,8 @@
  * a closing client knows whether to wait, without asking anyone.
  */
 
-import { checkName, isRecord, isString, type RawMessage, refuse } from "../types/field_validators.ts";
-import type { ProgramId } from "../types/programs.ts";
+import { checkName, isRecord, isString, type RawMessage, refuse } from "./field_validators.ts";
+import type { ProgramId } from "./programs.ts";
 
 /** Milliseconds for which a closing client, or a thread that must end, waits for pending work. */
 export const PENDING_WORK_MS = 10_000;
