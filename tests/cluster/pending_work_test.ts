@@ -21,7 +21,10 @@ const { leaveWrite, leaveIdle, leaveReads } = remoteModule<typeof fixture>(
   import.meta.resolve("../support/fixtures/leftover_writes.ts"),
 );
 
-/** A file, and servers that append to it and answer 50 ms later. A PUT request, or one for `/slow`, is never answered. */
+/**
+ * A file, and servers that append to it and answer 50 ms later. A PUT request, or one for `/slow`, is never
+ * answered.
+ */
 async function startTarget() {
   const stack = new AsyncDisposableStack();
   const folder = stack.adopt(Deno.makeTempDirSync(), (path) => Deno.remove(path, { recursive: true }));
