@@ -14,7 +14,12 @@ const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
 /** A host that records the submitted and released tasks. */
 class Host implements SubmitHost {
-  readonly lifecycle = { checkAcceptsTasks() {}, own: () => () => {}, defer: (act: () => void) => act() };
+  readonly lifecycle = {
+    checkOpen() {},
+    checkAcceptsTasks() {},
+    own: () => () => {},
+    defer: (act: () => void) => act(),
+  };
   readonly scheduler = { address: ADDRESS, limits: UNLIMITED, isPython: false, acknowledged: async () => {} };
   readonly tasks = this;
   readonly cacheFolders = { add() {} };
@@ -22,6 +27,7 @@ class Host implements SubmitHost {
   readonly platform = systemPlatform;
   readonly sharesMemory = false;
   readonly sharedTasks = new SharedTasks();
+  readonly unreadMaps: SubmitHost["unreadMaps"] = new Set();
   readonly submitted: string[] = [];
   readonly released: string[] = [];
 

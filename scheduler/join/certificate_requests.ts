@@ -60,15 +60,18 @@ export class CertificateRequests {
   /**
    * Returns the settings of the worker that a cluster has made the peer's token for.
    *
-   * @throws {Error} A `PermissionError` if there are none, or they were fetched before.
+   * @throws {Error} If there are none; a `PermissionError` if the peer is no token, or has asked before.
    */
   settings(comm: Comm): string {
     const { kind, id = "" } = comm.tls?.peer.joined ?? {};
-    const tokens = kind === "token" ? this.#tokens : undefined;
-    const settings = tokens?.takeSettings(id);
-    if (settings !== undefined) return settings;
-    const why = tokens === undefined ? "only the token of a Slurm job has settings" : `${id} ${USED}`;
-    throw refusal(comm, "worker_settings", why, this.#context?.refusals);
+    const refuse = (why: string) => refusal(comm, "worker_settings", why, this.#context?.refusals);
+    if (kind !== "token") throw refuse("this needs a join token");
+    if (this.#tokens === undefined) {
+      throw new Error(`${id} has no settings: only the token of a Slurm job has`);
+    }
+    const settings = this.#tokens.takeSettings(id);
+    if (settings === undefined) throw refuse(`${id} ${USED}`);
+    return settings;
   }
 
   /**

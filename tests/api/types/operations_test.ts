@@ -112,8 +112,8 @@ async function _asks(pool: ConnectionPool, address: Address, keys: readonly Key[
   await pool.call(address, SCHEDULER_OPERATIONS.who_has, { keys: ["x"] });
   // @ts-expect-error: `who` is left out
   await pool.call(address, WORKER_OPERATIONS.get_data, { keys });
-  // @ts-expect-error: no scheduler has results
-  await pool.call(address, SCHEDULER_OPERATIONS.get_data, { keys, who: null });
+  // @ts-expect-error: no scheduler has keys to free
+  await pool.call(address, SCHEDULER_OPERATIONS.free_keys, { keys });
   // @ts-expect-error: an operation that is unimplemented can't be asked for
   await pool.call(address, WORKER_OPERATIONS.actor_attribute, {});
 }

@@ -97,6 +97,6 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       shuffle_barrier unregister`,
   },
   "Assign work": { worker: "check_job start_job gather free_keys" },
-  "Get a worker's certificate": { scheduler: "join_cluster" },
+  "Get a worker's certificate": { scheduler: "join_cluster worker_settings" },
   "Renew that certificate": { scheduler: "renew_certificate" },
 };

@@ -36,6 +36,7 @@ const FAILURES: Readonly<Record<string, RegExp>> = {
   "revoke": /no connected worker has this name/,
   register_scheduler_plugin: /runs no Python/,
   unregister_scheduler_plugin: /does not exist/,
+  worker_settings: /has no settings/,
   shuffle_get: /No active shuffle/,
   shuffle_get_or_create: /barrier task of shuffle s is unknown/,
   shuffle_restrict_task: /Run 1 of shuffle s has ended/,

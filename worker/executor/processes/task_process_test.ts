@@ -28,7 +28,7 @@ function startPlayed() {
   const runner = new Runner(1, undefined, 8);
   const { spawn } = Deno.Command.prototype;
   Deno.Command.prototype.spawn = () => child as unknown as Deno.ChildProcess;
-  const host = { runner, programs: new Programs(), send: () => started.resolve() };
+  const host = { runner, programs: new Programs(), send: () => started.resolve(), onPendingWork() {} };
   const process = new TaskProcess(host, options, SANDBOX);
   Deno.Command.prototype.spawn = spawn;
   const ready = async () => {
