@@ -930,7 +930,8 @@ export class Client implements AsyncDisposable {
 
   /**
    * Returns the arguments of the call that {@linkcode Client.replay} would make, with values in place of
-   * Futures. It runs no code from the cluster, so it also works for a task that had `permissions`.
+   * Futures. It runs no code from the cluster, so it also works for a task that had `permissions`, and
+   * for any task of a job that you own or administer.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";

@@ -49,9 +49,8 @@ Deno.test("Only a task's submitter replays it, and only its owner or an administ
   assertEquals(ofBob.key, ofAlice.key);
 
   const checkReplays = async () => {
-    for (
-      const call of [() => bob.replay(ofBob), () => bob.inputsOf(dependent), () => admin.replay(ofAlice.key)]
-    ) {
+    await assertRejects(() => bob.inputsOf(dependent), DistributedError, "belongs to another user");
+    for (const call of [() => bob.replay(ofBob), () => admin.replay(ofAlice.key)]) {
       assertEquals((await assertRejects(call, DistributedError, "another certificate")).code, "NO_REPLAY");
     }
     const renewed = await connect("users", "alice");

@@ -183,6 +183,7 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
     ["get_job", rpc(OPERATIONS.get_job, { job: "ann" })],
     ["get_job_output", rpc(OPERATIONS.get_job_output, { job: "ann", from: 0, timeout: 0 })],
     ["explain_failure", rpc(OPERATIONS.explain_failure, { key: "bad" })],
+    ["get_call", rpc(OPERATIONS.get_call, { key: "bad", to_run: false })],
     ["get_task_stream", rpc(OPERATIONS.get_task_stream, {})],
     ["events of a topic", rpc(OPERATIONS.events, { topic: "console" })],
     ["events", rpc(OPERATIONS.events, { topic: null })],
@@ -194,12 +195,27 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
     ...views(["/info/task/bad.html", "/info/main/exceptions.html"]),
   ]);
 
+  await t.step("the inputs of a subtask, which nobody may replay", async () => {
+    await ann.submit(async () => {
+      const inner = await workerClient();
+      const subtask = inner.with({ key: "subtask" }).submit((text: string) => JSON.parse(text), "{");
+      await subtask.exception();
+      await inner.variable("subtask").set(subtask);
+    }).result();
+    for (const one of [ann, admin]) {
+      assertEquals(await one.inputsOf("subtask"), ["{"]);
+      await assertRejects(() => one.replay("subtask"), Error, "another certificate");
+    }
+    await assertRejects(() => bob.inputsOf("subtask"), Error, "belongs to another user");
+    await ann.variable("subtask").delete();
+  });
+
   await t.step("a shared Future, its dependents, and an equal call", async () => {
     const theirs = await bob.variable("shared").get() as typeof failed;
     for (const future of [theirs, bob.submit((x: unknown) => x, theirs)]) {
       assertMatch((await future.exception())?.message ?? "", /belongs to another user/);
     }
-    await assertRejects(() => bob.inputsOf(theirs), Error, "another certificate");
+    await assertRejects(() => bob.inputsOf(theirs), Error, "belongs to another user");
     const calls = [ann, bob].map((one) => one.with({ pure: true }).submit(fail, "equal"));
     for (const future of calls) assertEquals((await future.exception())?.message, "equal");
     await bob.cancel([theirs]);

@@ -10,6 +10,7 @@ import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 
 const KEPT = `The scheduler keeps the inputs of ${FAILURES_MAX} failed tasks of a job, up to a size limit, ` +
   "while their workers live. To be sure of an input, hold its Future";
+const SHARED = "Equal pure calls share the task of the first caller";
 
 /** Says why a task is no call of a TypeScript function; undefined if it is one. */
 export function whyNoCall(ts: TaskState): string | undefined {
@@ -19,8 +20,8 @@ export function whyNoCall(ts: TaskState): string | undefined {
 }
 
 /**
- * Says why a client may not have a task's call; undefined if it may. The call has code that the client will
- * run, so no access level replaces the certificate, and neither does wanting the same key.
+ * Says why a client may not have a task's call; undefined if it may. Owners and administrators may read its
+ * inputs. To run its code, no access level replaces the certificate, and neither does wanting the same key.
  */
 export function whyRefused(
   m: SchedulerMachine,
@@ -30,13 +31,17 @@ export function whyRefused(
 ): string | undefined {
   const noCall = whyNoCall(ts);
   if (noCall !== undefined) return noCall;
-  if (ts.submitterIdentity === null) {
+  const mayRead = mayAccess(caller, ownersOfTask(m, ts));
+  if (!toRun && !mayRead) {
+    return `it belongs to another user: only its owner and administrators may read its inputs. ${SHARED}`;
+  }
+  if (toRun && ts.submitterIdentity === null) {
     return "the scheduler does not know whose code it is: a Python client submitted it, " +
       "or the journal of an earlier release had it";
   }
   // The tasks of all users may share a certificate, so that alone proves too little.
-  if (ts.submitterIdentity !== caller.identity || !mayAccess(caller, ownersOfTask(m, ts))) {
-    return "it was submitted with another certificate, or by a detached job. Equal pure calls share the task of the first caller";
+  if (toRun && (ts.submitterIdentity !== caller.identity || !mayRead)) {
+    return `it was submitted with another certificate, or by a detached job. ${SHARED}`;
   }
   if (toRun && ts.annotations["permissions"] !== undefined) {
     return 'it ran in a sandbox ("permissions"), and would have all permissions of this process. ' +
