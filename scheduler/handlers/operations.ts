@@ -135,7 +135,7 @@ export interface OperationHost extends SubmitHost {
 /** Returns the handlers by operation. */
 export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDULER_OPERATIONS> {
   const { state, driver, observers } = host;
-  /** Passes on a request whose answer can contain the output, errors or inputs of tasks. */
+  /** Passes on a request that reads or adds the output, errors or inputs of tasks. */
   const askAsCaller = <Reply>(request: CoordinationRequest, comm: Comm, signal: AbortSignal) =>
     driver.request({ ...request, caller: callerOf(comm) }, signal) as Promise<Reply>;
   const results = new ResultRelay(host);
@@ -247,7 +247,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     },
     log_event: async (request, comm, signal) => {
       checkMayLog(comm, request.topic, host.refusals);
-      await driver.request(request, signal);
+      await askAsCaller(request, comm, signal);
       return null;
     },
     events: askAsCaller,

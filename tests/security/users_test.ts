@@ -195,6 +195,12 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
     ...views(["/info/task/bad.html", "/info/main/exceptions.html"]),
   ]);
 
+  await t.step("what a client logs in a topic of task output", async () => {
+    await ann.topic("warn").log("private");
+    const count = async (one: Client) => (await one.topic("warn").events()).length;
+    assertEquals(await Promise.all([ann, admin, bob].map(count)), [1, 1, 0]);
+  });
+
   await t.step("the inputs of a subtask, which nobody may replay", async () => {
     await ann.submit(async () => {
       const inner = await workerClient();

@@ -58,12 +58,12 @@ export class Topics implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    log_event: (m, { topic, msg }) => {
+    log_event: (m, { topic, msg, caller }) => {
       if (topic.includes(MEMORY_RESTART_TOPIC) && isRecord(msg) && isString(msg["worker"])) {
         const ws = m.workers.get(msg["worker"] as Address);
         if (ws !== undefined) ws.hasExceededMemory = true;
       }
-      this.logEvent(m, topic, msg);
+      this.logEvent(m, topic, msg, caller && topic.some(isTaskOutputTopic) ? [caller.identity] : undefined);
       return null;
     },
     events: (_m, { topic, caller = ADMINISTRATOR }) => {
