@@ -117,6 +117,6 @@ function runTable(runs: readonly JobRun[]): string {
 function failureText({ key, index, function: name, worker, time, error }: JobFailure): string {
   const task = `${key} (${name}${index === undefined ? "" : `, index ${index} of its map`})`;
   const title = `Task ${task} failed${worker === "" ? "" : ` on ${worker}`} at ${timeText(time)}`;
-  const text = error ?? '(reading errors needs the access level "submit")';
+  const text = error ?? "(only the job's owner and administrators may read its errors)";
   return `${printable(title)}\n${printableLines(text.trimEnd()).replaceAll(/^/gm, "  ")}`;
 }

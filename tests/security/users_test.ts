@@ -2,6 +2,7 @@
 
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { jobText } from "../../cli/commands/job_text.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
@@ -194,6 +195,11 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
     ),
     ...views(["/info/task/bad.html", "/info/main/exceptions.html"]),
   ]);
+
+  await t.step("dask job show says who may read an error", async () => {
+    const text = jobText(await ask("bob", OPERATIONS.get_job, { job: "ann" }), 0);
+    assertMatch(text, /only the job's owner and administrators may read/);
+  });
 
   await t.step("what a client logs in a topic of task output", async () => {
     await ann.topic("warn").log("private");

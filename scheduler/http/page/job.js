@@ -132,7 +132,7 @@ function failureEntry({ key, text, index, function: name, worker, time, error })
     { class: "failure" },
     createElement("p", {}, taskLink(key, text), " ", createElement("small", {}, where)),
     error === null
-      ? note('Reading errors needs the access level "submit".')
+      ? note("Only the job's owner and administrators may read its errors.")
       : createElement("pre", {}, error),
   );
 }
