@@ -168,7 +168,11 @@ Deno.test("openJournalFile rejects, and unlocks the file, if its thread dies", a
   const Original = Worker;
   globalThis.Worker = class extends Original {
     constructor() {
-      super("data:text/javascript,onmessage = () => { throw new Error('broken'); }", { type: "module" });
+      super("data:text/javascript,onmessage = () => {}", { type: "module" });
+    }
+    // Deno would print a real error of the thread as uncaught, which fails the suite.
+    override postMessage(): void {
+      queueMicrotask(() => this.dispatchEvent(new ErrorEvent("error", { message: "broken" })));
     }
   };
   try {
