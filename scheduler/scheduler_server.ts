@@ -361,6 +361,7 @@ export class SchedulerServer {
       : await openJournal(options.journal, parts, opened);
     const revoked = journal?.facts.flatMap(({ kind, id }) => kind === "revoked" ? id.map(String) : []) ?? [];
     const records = await TokenRecords.open(settings.join.ledgers, revoked);
+    if (commOptions.context?.acceptsJoins === true) records.checkAllRead();
     const recording = options.record === undefined ? undefined : await RecordingFile.open(options.record);
     const onRecord = recording === undefined ? parts.onRecord : (line: string) => recording.write(line);
     const shell = new SchedulerServer(

@@ -43,7 +43,6 @@ export class Joining {
     this.#host = host;
     const requests = new CertificateRequests(context, clock, lifetimeMs, tokens, records);
     const updates = this.#updates = context && new TrustUpdates(context, peers);
-    if (context?.acceptsJoins === true) records.warnOfUnread();
     const revocations = context && updates &&
       new Revocations({ ...host, context, updates });
     this.belowCa = context && new CertificatesBelowCa({ ...host, context }, facts, lifetimeMs);

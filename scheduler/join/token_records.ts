@@ -3,11 +3,9 @@
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
-import { getLogger } from "../../runtime/config/logging.ts";
 import { addToLedger, keyOf, type LedgerEntry, readLedger, type TokenEntry } from "./ledger.ts";
 import { tokenIdOf } from "../../security/join_ids.ts";
-
-const logger = getLogger("distributed.scheduler");
+import { SecurityError } from "../../security/material/errors.ts";
 
 /** The outcome of saving. */
 export interface Saved {
@@ -46,11 +44,18 @@ export class TokenRecords {
     return records;
   }
 
-  /** Warns of each copy that the scheduler lacks the permission to read. */
-  warnOfUnread(): void {
-    for (const path of this.#paths.filter((path) => !mayRead(path))) {
-      logger.warning(`Revocations in "${path}", if there are any, don't apply: add --allow-read=${path}`);
-    }
+  /**
+   * Checks that no copy was skipped. Without Deno's permission, it is unknown even whether one exists.
+   *
+   * @throws {SecurityError} If the scheduler lacks the permission to read one.
+   */
+  checkAllRead(): void {
+    const unread = this.#paths.filter((path) => !mayRead(path));
+    if (unread.length === 0) return;
+    throw new SecurityError(
+      `Cannot tell which tokens and workers are revoked: add --allow-read=${unread.join()}, even if there ` +
+        "is no such file yet",
+    );
   }
 
   /** Reads the entries that others have added, such as `dask token`. Throws as `open` does. */

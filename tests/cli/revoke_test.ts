@@ -6,7 +6,7 @@ import { schedulerAddress } from "../support/clusters/role_processes.ts";
 import { Folder } from "../support/files/files.ts";
 import { FakeWorker } from "../support/peers/fake_worker.ts";
 import { join, renew } from "../support/peers/token_holder.ts";
-import { roleCommand, runToEnd, startRole } from "../support/processes.ts";
+import { roleCommand, runToEnd, startRole, TestProcess } from "../support/processes.ts";
 
 Deno.test("dask revoke saves beside the scheduler's file, or else fails with the lines to add", async () => {
   using folder = new Folder();
@@ -46,7 +46,20 @@ Deno.test("dask revoke saves beside the scheduler's file, or else fails with the
   );
   first.kill("SIGKILL");
 
-  await using second = launch();
+  const [deno, ...args] = roleCommand("scheduler.ts", ["--config", config, "--host=127.0.0.1", "--port=0"]);
+  const reading = (paths: string) =>
+    [deno, ...args.map((arg) => arg === "--allow-read" ? `${arg}=${paths}` : arg)] as const;
+  await using blind = new TestProcess({ command: reading(config), name: "scheduler" });
+  await assertRejects(
+    () => schedulerAddress(blind),
+    Error,
+    `add --allow-read=${folder.path}/dask-tokens.jsonl`,
+  );
+
+  await using second = new TestProcess({
+    command: reading(`${config},${folder.path}/dask-tokens.jsonl`),
+    name: "scheduler",
+  });
   address = await schedulerAddress(second);
   assertEquals((await renew(address, other)).trust.revoked, [gone.id]);
   assertMatch(await tokens(), new RegExp(`${tokenId} +revoked [^]*\\n${gone.id} +20.*Z +CN=client`));
