@@ -24,9 +24,10 @@ import type {
 import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import { tooLarge } from "../protocol/framing/message_limits.ts";
 import { errorReply } from "../protocol/values/errors/remote_error.ts";
-import type { Serialized } from "../protocol/msgpack/serialized.ts";
+import { isUntrusted, type Serialized } from "../protocol/msgpack/serialized.ts";
 import { toInline } from "../protocol/values/payload_kinds.ts";
 import { payloadForPython, readableForPython } from "../protocol/values/python_payloads.ts";
+import { vettedForPython } from "../protocol/values/untrusted_payloads.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
 import type { DetachedJobs } from "./jobs/detached_jobs.ts";
 import type { Diagnostics } from "./monitoring/diagnostics.ts";
@@ -276,7 +277,9 @@ class DataServer {
 
 /** Converts results for a Python peer, which has asked for `asked` results. */
 function resultsForPython(results: Held["values"], asked: number): Held["values"] {
-  return readableForPython(results.map(([key, value]) => [key, payloadForPython(value)] as const), asked);
+  const convert = (value: Serialized) =>
+    isUntrusted(value) ? vettedForPython(value) : payloadForPython(value);
+  return readableForPython(results.map(([key, value]) => [key, convert(value)] as const), asked);
 }
 
 /**

@@ -180,6 +180,8 @@ export interface RelayedPeer {
   readonly isCaller: boolean;
   /** Its certificate. Default: the relay's. */
   readonly certificate?: PeerCertificate | undefined;
+  /** Whether the relay says that it is a joined worker. */
+  readonly isJoined?: boolean | undefined;
 }
 
 /** The channels that are multiplexed over one connection. */

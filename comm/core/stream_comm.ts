@@ -20,6 +20,7 @@ import {
   type EncodeOptions,
 } from "../../protocol/framing/message.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
+import { vettedForPython } from "../../protocol/values/untrusted_payloads.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { Multiplexer } from "../transport/multiplexer.ts";
@@ -293,13 +294,21 @@ class StreamComm implements Comm {
     this.#encoding = {
       compression,
       limits: this.#theirs.request,
+      vet: isPython(peerInfo) ? vettedForPython : undefined,
       ...ends.shardBytes !== undefined && { shardBytes: ends.shardBytes },
     };
-    this.#decoding = { ...decoding, values: ours.request.values };
+    this.#decoding = { ...decoding, values: ours.request.values, isUntrusted: this.#isJoinedWorker() };
   }
 
   actAs(peer: PeerCertificate): void {
     if (this.tls !== undefined) this.tls = { ...this.tls, peer };
+    this.#decoding = { ...this.#decoding, isUntrusted: this.#isJoinedWorker() };
+  }
+
+  /** Whether the peer has a certificate from joining, and is not a client, which may run code anyway. */
+  #isJoinedWorker(): boolean {
+    const peer = this.tls?.peer;
+    return peer?.joined !== undefined && !(this.#terms.options.isAccepted && peer.grant?.role === "client");
   }
 
   get peerIp(): string | undefined {
@@ -338,7 +347,7 @@ class StreamComm implements Comm {
     if (this.#reader.isInside) throw this.#fail(`"${this.peerAddress}" sent data before ${next} started`);
   }
 
-  redirect({ address: peerAddress, info: peerInfo, isCaller, certificate }: RelayedPeer): Comm {
+  redirect({ address: peerAddress, info: peerInfo, isCaller, certificate, isJoined }: RelayedPeer): Comm {
     this.#checkIdle("relaying");
     const options = { ...this.#terms.options, peerAddress, peerIp: undefined, isAccepted: isCaller };
     const { limits, ours } = ownTerms(options, certificate?.grant);
@@ -348,6 +357,7 @@ class StreamComm implements Comm {
     const comm = new StreamComm(this.#stream, reader, terms, this.carrier);
     comm.#writtenBytes = this.#writtenBytes;
     if (certificate !== undefined) comm.actAs(certificate);
+    if (isJoined === true) comm.#decoding = { ...comm.#decoding, isUntrusted: true };
     return comm;
   }
 

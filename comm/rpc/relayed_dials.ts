@@ -19,14 +19,24 @@ import { RelayFallback } from "./relay_fallback.ts";
 import { call } from "./send_recv.ts";
 import { SharedConnections } from "./shared_connections.ts";
 
+/** A comm that leads to a relayed worker, and what the relay has said about that worker. */
+interface Reached {
+  readonly comm: Comm;
+  readonly isJoined?: boolean;
+}
+
 /**
  * Connects to a relayed address, with the retries, timeout and errors of a direct dial.
  *
  * @param reach Returns a comm that leads to the worker, whose next message is its handshake or its refusal.
  */
-export function dialRelayed(address: Address, reach: Attempt<Comm>, options: ConnectOptions): Promise<Comm> {
+export function dialRelayed(
+  address: Address,
+  reach: Attempt<Reached>,
+  options: ConnectOptions,
+): Promise<Comm> {
   const attempt: Attempt<Comm> = async (signal, onConnected) => {
-    const comm = await reach(signal, onConnected);
+    const { comm, isJoined } = await reach(signal, onConnected);
     onConnected();
     const stop = onAbort(signal, () => comm.abort());
     try {
@@ -35,7 +45,7 @@ export function dialRelayed(address: Address, reach: Attempt<Comm>, options: Con
       const refusal = refusalIn(answer);
       if (refusal !== undefined) throw refused(address, refusal);
       if (comm.redirect === undefined) throw new TypeError("An in-process comm can't be relayed");
-      return comm.redirect({ address, info: parseHandshake(answer), isCaller: false });
+      return comm.redirect({ address, info: parseHandshake(answer), isCaller: false, isJoined });
     } catch (error) {
       comm.abort();
       throw error;
@@ -87,7 +97,7 @@ export class RelayedDials {
     };
   }
 
-  async #reach(address: Address, options: ConnectOptions): Promise<Comm> {
+  async #reach(address: Address, options: ConnectOptions): Promise<Reached> {
     // The worker judges the certificate of the shared connection, so a renewal needs a new connection.
     const certificate = options.context?.certificate;
     if (certificate !== this.#certificate) this.#shared.retire();
@@ -97,10 +107,15 @@ export class RelayedDials {
     if (this.#isRetired) this.#shared.retire();
     const received = comm.carrier?.receivedBytes;
     try {
-      const { error, unavailable } = await call(comm, RELAY_OPERATIONS.relay, { address }, options.signal);
+      const { error, unavailable, joined } = await call(
+        comm,
+        RELAY_OPERATIONS.relay,
+        { address },
+        options.signal,
+      );
       if (error !== undefined) throw refused(address, error);
       if (unavailable !== undefined) throw new Error(unavailable);
-      return comm;
+      return { comm, isJoined: joined === true };
     } catch (error) {
       comm.abort();
       // The scheduler answers at once, so a connection that has stayed silent may be dead.

@@ -12,7 +12,15 @@ import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
 import { DEPTH_MAX, Encoder } from "../msgpack/encode.ts";
 import { MsgpackError } from "../msgpack/error.ts";
 import { needsSplit, SHARD_BYTES, splitPayload } from "./payload_shards.ts";
-import { type Payload, Pickled, Serialized, type SerializedHeader, Written } from "../msgpack/serialized.ts";
+import {
+  type Payload,
+  Pickled,
+  type PreparePayload,
+  Serialized,
+  type SerializedHeader,
+  UNTRUSTED,
+  Written,
+} from "../msgpack/serialized.ts";
 import type { CompactForms } from "../msgpack/compact_forms.ts";
 
 export { MsgpackError };
@@ -27,6 +35,8 @@ export interface EncodeOptions {
   readonly limits?: MessageLimits;
   /** The compact forms (encodings without field names) that the peer accepts in a batch. Default: none. */
   readonly forms?: CompactForms | undefined;
+  /** Only for a Python peer: replaces the payloads that it must not unpickle. */
+  readonly vet?: PreparePayload | undefined;
 }
 
 const bodies = new Encoder(false, true);
@@ -44,16 +54,20 @@ const slab = new Slab(16 * 1024);
 export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8Array[] { // hot: per message
   const compression: Compression = options?.compression === "lz4" ? "lz4" : null;
   const shardBytes = options?.shardBytes ?? SHARD_BYTES;
-  bodies.begin((payload) =>
-    payload instanceof Serialized && needsSplit(payload, compression, shardBytes)
+  const vet = options?.vet;
+  bodies.begin((given) => {
+    const payload = vet === undefined ? given : vet(given);
+    return payload instanceof Serialized && needsSplit(payload, compression, shardBytes)
       ? splitPayload(payload, compression, shardBytes)
-      : payload
-  );
+      : payload;
+  });
   if (options?.forms !== undefined && Array.isArray(message)) bodies.messages(message, options.forms);
   else bodies.value(message);
   const payloads = bodies.takePayloads();
   let { values } = bodies;
-  const frames: Uint8Array[] = [bodies.end(slab)];
+  const body = bodies.end(slab);
+  if (vet !== undefined && payloads.length > 0) checkPlaceholders(body, payloads.length);
+  const frames: Uint8Array[] = [body];
   for (let i = 0; i < payloads.length; i++) {
     const payload = payloads[i] as Payload;
     const header = encodeHeader(payload.header, payload.frames.length);
@@ -63,6 +77,30 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
   }
   if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits);
   return frames;
+}
+
+/** The keys of placeholders, in MessagePack. */
+const MARKERS = ["__Serialized__", "__Pickled__"].map((key) =>
+  Uint8Array.of(0xa0 | key.length, ...new TextEncoder().encode(key))
+);
+
+/**
+ * Refuses a body that has more keys of placeholders than payloads. Python takes every map with such a key for
+ * a placeholder, so a forwarded map could make it unpickle a frame of plain data.
+ */
+function checkPlaceholders(body: Uint8Array, payloads: number): void {
+  let count = 0;
+  for (const marker of MARKERS) {
+    const [first = 0] = marker;
+    for (let at = body.indexOf(first); at >= 0; at = body.indexOf(first, at + 1)) {
+      if (body[at + 1] === marker[1] && marker.every((byte, i) => body[at + i] === byte)) count++;
+    }
+  }
+  if (count > payloads) {
+    throw new MsgpackError(
+      'Cannot encode a message for Python: it has "__Serialized__" or "__Pickled__" as data',
+    );
+  }
 }
 
 /**
@@ -134,7 +172,7 @@ const DEFAULT_LIMITS = decodeLimits();
  */
 // hot: per message
 export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimits = DEFAULT_LIMITS): unknown {
-  return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
+  return decoder.decode(bodyOf(frames), new FramePayloads(frames, limits), limits);
 }
 
 const decoder = new Decoder();
@@ -153,7 +191,7 @@ export function* decodeMessageInSlices(
   const own = spare ?? new Decoder();
   spare = undefined;
   try {
-    return yield* own.decodeInSlices(bodyOf(frames), new FramePayloads(frames), limits);
+    return yield* own.decodeInSlices(bodyOf(frames), new FramePayloads(frames, limits), limits);
   } finally {
     spare = own;
   }
@@ -172,11 +210,13 @@ function bodyOf(frames: readonly Uint8Array[]): Uint8Array {
  */
 class FramePayloads implements PayloadSource {
   readonly #frames: readonly Uint8Array[];
+  readonly #isUntrusted: boolean;
   /** Index of the first frame that no payload has claimed yet. */
   #next = 1;
 
-  constructor(frames: readonly Uint8Array[]) {
+  constructor(frames: readonly Uint8Array[], { isUntrusted }: DecodeLimits) {
     this.#frames = frames;
+    this.#isUntrusted = isUntrusted === true;
   }
 
   header(index: number): Uint8Array {
@@ -196,7 +236,7 @@ class FramePayloads implements PayloadSource {
     if (typeof header !== "object" || header === null || Object.getPrototypeOf(header) !== Object.prototype) {
       throw new MsgpackError("Cannot decode a message: the header of a payload is not a map");
     }
-    const fields = header as SerializedHeader;
+    const fields = (this.#isUntrusted ? { ...header, [UNTRUSTED]: true } : header) as SerializedHeader;
     const count = fields["num-sub-frames"];
     const start = index + 1;
     if (

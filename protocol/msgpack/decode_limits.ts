@@ -34,6 +34,8 @@ export interface DecodeLimits {
    * its order, and a string its canonical form (`canonical_keys.ts`). Default: false.
    */
   readonly isLossless?: boolean;
+  /** Whether the payloads of a message are marked as untrusted. Default: false. */
+  readonly isUntrusted?: boolean;
 }
 
 /** No limits except on nesting. */

@@ -126,6 +126,14 @@ export class EnumMember {
 /** A payload that a message carries outside its body. */
 export type Payload = Serialized | Pickled;
 
+/** The field in the header of a payload that came from a joined worker. It stays in copies. */
+export const UNTRUSTED = "untrusted";
+
+/** Whether a payload came from a joined worker, so that Python must not get it unchecked. */
+export function isUntrusted({ header }: Payload): boolean {
+  return header[UNTRUSTED] !== undefined;
+}
+
 /** Splits and compresses a payload; called once, before its placeholder is written into the message. */
 export type PreparePayload = (payload: Payload) => Payload;
 

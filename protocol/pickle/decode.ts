@@ -72,6 +72,8 @@ export class PyObject {
  */
 export const PERSISTENT: PyGlobal = new PyGlobal("pickle", "persistent_id");
 
+const SET_STATE = new PyGlobal("object", "__setstate__");
+
 const LONG_BYTES_MAX = 4096;
 /**
  * Integers of up to this many bytes, such as timestamps in milliseconds, are read exactly without a bigint.
@@ -101,7 +103,21 @@ export function decodePickle(
   return new PickleReader(bytes, buffers, keep).read();
 }
 
+/**
+ * Decodes a pickle without buffers, and without the contents of its dicts and sets. Also returns all that
+ * Python would import for it, whether or not that is a part of the value.
+ *
+ * @throws {SerializationError} As {@linkcode decodePickle} does.
+ */
+export function decodePickleWithNames(bytes: Uint8Array): { value: unknown; names: readonly PyGlobal[] } {
+  const reader = new PickleReader(bytes, [], () => undefined);
+  const names = reader.names = [];
+  return { value: reader.read(), names };
+}
+
 class PickleReader {
+  /** If set, collects the imports. Setting a state counts as one, because it can change a function. */
+  names: PyGlobal[] | undefined = undefined;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #buffers: readonly Uint8Array[];
@@ -251,11 +267,11 @@ class PickleReader {
     switch (opcode) {
       case 0x63: { // GLOBAL
         const module = textOf(this.#line());
-        return this.#push(new PyGlobal(module, textOf(this.#line())));
+        return this.#import(new PyGlobal(module, textOf(this.#line())));
       }
       case 0x93: { // STACK_GLOBAL
         const [module, name] = this.#popMany(2);
-        return this.#push(new PyGlobal(textOf(module), textOf(name)));
+        return this.#import(new PyGlobal(textOf(module), textOf(name)));
       }
       case 0x52: // REDUCE
       case 0x81: { // NEWOBJ
@@ -277,6 +293,7 @@ class PickleReader {
         const state = this.#pop();
         const object = this.#top();
         if (object instanceof PyObject) object.state = state;
+        this.names?.push(SET_STATE);
         return true;
       }
       case 0x51: // BINPERSID
@@ -293,6 +310,11 @@ class PickleReader {
     const object = this.#stack[this.#stack.length - 1];
     if (!(popped instanceof PyObject && object instanceof PyObject)) return;
     if (popped.args.length === 2 && popped.args[0] === object) object.state = popped.args[1];
+  }
+
+  #import(name: PyGlobal): true {
+    this.names?.push(name);
+    return this.#push(name);
   }
 
   #push(value: unknown): true {

@@ -17,6 +17,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { vettedReply } from "../python/joined_reports.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
 /** What a {@linkcode Broadcast} needs from its scheduler. */
@@ -105,7 +106,9 @@ export class Broadcast {
   ): Promise<ByWorker> {
     const answers = await Promise.all(recipients.map(async ({ worker, address }) => {
       try {
-        return [worker, await this.#host.pool.call(address, untyped(String(op)), fields, signal)] as const;
+        const isJoined = this.#host.state.workers.isJoined(worker); // it may have left when it has replied
+        const reply = await this.#host.pool.call(address, untyped(String(op)), fields, signal);
+        return [worker, isJoined ? vettedReply(reply) : reply] as const;
       } catch (cause) {
         signal.throwIfAborted();
         this.#host.log.about(address, `Cannot forward "${op}" to ${address}: ${messageOf(cause)}`);

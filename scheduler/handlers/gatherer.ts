@@ -6,6 +6,7 @@ import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
@@ -38,7 +39,10 @@ export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** What the state machine knows about workers, such as the keys that each was told to free. */
-  readonly workers: Pick<WorkerQueries, "freesOf" | "willFree" | "isAbsent" | "whyExpired">;
+  readonly workers: Pick<
+    WorkerQueries,
+    "freesOf" | "willFree" | "isAbsent" | "whyExpired" | "isOpenToPython"
+  >;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker is missing keys that it should hold. */
@@ -83,7 +87,7 @@ export class Gatherer {
     /** Number of `free-keys` commands that each worker had been sent when it was asked. */
     const frees = new Map<Address, number>();
     const { data, missing } = await gatherFromWorkers(keys, {
-      holders: (wanted) => this.#host.holders(wanted),
+      holders: (wanted) => serializers === null ? this.#host.holders(wanted) : this.#holdersForPython(wanted),
       ask: async (worker, wanted, given) => {
         frees.set(worker, workers.freesOf(worker));
         const got = await this.#ask(worker, {
@@ -112,6 +116,19 @@ export class Gatherer {
     if (wasReached) this.#log.write("clients", `Couldn't gather keys: ${shown}`);
     else logger.debug(`Couldn't gather keys: ${shown}`);
     return { status: "error", keys: missing, ...Object.keys(reasons).length > 0 && { reasons } };
+  }
+
+  /** Lists joined workers last, because their replicas of Python's objects are not passed on. */
+  #holdersForPython(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]> {
+    const rank = (worker: Address) => Number(!this.#host.workers.isOpenToPython(worker));
+    const sorted = new StringMap<Key, readonly Address[]>();
+    for (const [key, holders] of this.#host.holders(keys)) {
+      sorted.set(
+        key,
+        holders.toSorted((a, b) => rank(a) - rank(b)),
+      );
+    }
+    return sorted;
   }
 
   #hasAbsentHolder(keys: readonly Key[]): boolean {

@@ -45,6 +45,7 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
   const gatherer = new Gatherer({
     workers: {
       isAbsent: () => false,
+      isOpenToPython: () => true,
       whyExpired: () => undefined,
       freesOf: () => orders.count,
       willFree: (_worker, _key, frees) => orders.count > frees,

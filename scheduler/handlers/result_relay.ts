@@ -21,6 +21,7 @@ import type { Address, Key } from "../../protocol/messages/types/field_validator
 import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";
 import { errorReply } from "../../protocol/values/errors/remote_error.ts";
 import { readableForPython } from "../../protocol/values/python_payloads.ts";
+import { vettedForPython } from "../../protocol/values/untrusted_payloads.ts";
 import type { Driver } from "../driver/driver.ts";
 import { serializersFor } from "../python/peer_adapter.ts";
 import type { TaskQueries } from "../state/views/task_queries.ts";
@@ -96,7 +97,12 @@ export class ResultRelay {
       holders: (some) => this.#host.state.tasks.whoHas(some),
       ask: (holder, some, given) => this.#ask(holder, { keys: some, who, serializers }, given),
     }, signal);
-    const results = isPython(comm.peerInfo) ? readableForPython([...data], keys.length) : data;
+    const results = isPython(comm.peerInfo)
+      ? readableForPython(
+        Array.from(data, ([key, value]) => [key, vettedForPython(value)] as const),
+        keys.length,
+      )
+      : data;
     await comm.write({ status: "OK", data: Object.fromEntries(results) } satisfies GetDataReply);
   }
 

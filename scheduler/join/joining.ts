@@ -70,7 +70,9 @@ export class Joining {
   workerRefusal(comm: Comm): string | undefined {
     const joined = comm.tls?.peer.joined;
     if (joined !== undefined) this.belowCa?.saw(joined);
-    return isPython(comm.peerInfo) ? this.belowCa?.refusal() : undefined;
+    if (!isPython(comm.peerInfo)) return undefined;
+    // Python workers read the graphs of Python clients, and return them as pickles.
+    return joined === undefined ? this.belowCa?.refusal() : "Python workers can't join by token";
   }
 
   /** Tells a worker or client that has just registered whom to trust. */

@@ -89,7 +89,11 @@ export class Relay {
       ...network,
       connect: (address, options = {}) => {
         if (!isRelayed(address)) return network.connect(address, options);
-        return dialRelayed(address as Address, () => this.#openOwn(address as Address), options);
+        return dialRelayed(
+          address as Address,
+          async () => ({ comm: await this.#openOwn(address as Address) }),
+          options,
+        );
       },
       // A relayed worker has no port. Its stream shows whether its machine is still there.
       probePort: (address, ...rest) =>
@@ -173,7 +177,7 @@ export class Relay {
       const caller = { address: comm.peerAddress, handshake: comm.peerInfo, chain: this.#chainOf(comm) };
       // A broken tunnel is not a refusal: `splice` notices it, and the caller dials again.
       channel.write(caller satisfies RelayedCaller).catch(() => {});
-      await comm.write({} satisfies RelayReply);
+      await comm.write({ ...channel.tls?.peer.joined && { joined: true } } satisfies RelayReply);
       using queues = new RelayQueues(comm, channel, this.#host.backlogs, this.#log);
       await comm.splice(channel, {
         windowBytes: queues.windowBytes,

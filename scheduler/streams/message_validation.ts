@@ -28,6 +28,7 @@ import { checkFunctions } from "../driver/function_hashes.ts";
 import type { ClientPeer, PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
+import { vettedReport } from "../python/joined_reports.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
 import { unsupportedOpLogger } from "./unknown_message_log.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
@@ -82,8 +83,10 @@ export function clientInbox(
 /** Returns the handler of a worker's batches. */
 export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost): OnMessages {
   const onSkipped = unsupportedOpLogger(host.log, peer.comm, `worker ${address}`);
+  const isJoined = peer.comm.tls?.peer.joined !== undefined;
   const handle = (batch: readonly RawMessage[]) => {
-    const messages = parseBatch(batch, parseWorkerStreamMessage, onSkipped);
+    const parsed = parseBatch(batch, parseWorkerStreamMessage, onSkipped);
+    const messages = isJoined ? parsed.map(vettedReport) : parsed;
     if (host.peers.workers.get(address) === peer) host.driver.onWorkerMessages(address, messages);
   };
   return (batch) => {

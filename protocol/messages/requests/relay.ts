@@ -41,12 +41,14 @@ export interface RelayRequest extends Plain<"relay"> {
   readonly address: Address;
 }
 
-/** The response to {@linkcode OpenTunnel} and {@linkcode RelayRequest}. It is empty on success. */
+/** The response to {@linkcode OpenTunnel} and {@linkcode RelayRequest}. On success it has no reason. */
 export interface RelayReply {
   /** Why the request is refused. Another attempt would be refused too. */
   readonly error?: string;
   /** Why the worker can't be reached at the moment. */
   readonly unavailable?: string;
+  /** Set if the worker has joined by token. The caller does not see its certificate. */
+  readonly joined?: true;
 }
 
 /** Scheduler → relayed worker: the first message on a channel of a tunnel, which says who is calling. */

@@ -279,6 +279,16 @@ export function encodeError(error: unknown, cleaned?: (stack: string) => string)
   return bytesPayload(pickleError(error, cleaned));
 }
 
+/** Returns an error from another process in a new pickle of only its description. Never throws. */
+export function reencodeError(payload: unknown): Serialized {
+  const info = decodeError(payload);
+  try {
+    return bytesPayload(pickleOf(undefined, info));
+  } catch {
+    return bytesPayload(pickleOf(undefined, { name: info.name, message: info.message }));
+  }
+}
+
 /**
  * Key of a method on errors that have an equivalent class in Dask. The method returns that Python exception,
  * without the attribute `javascript`.

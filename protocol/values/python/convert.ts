@@ -173,6 +173,9 @@ const DATETIME = new PyGlobal("datetime", "datetime.fromisoformat");
 const BYTEARRAY = new PyGlobal("builtins", "bytearray");
 const FROM_BUFFER = new PyGlobal("numpy", "frombuffer");
 
+/** All that the pickle of a converted value calls. None of them runs code, whatever its arguments. */
+export const PLAIN_CONSTRUCTORS: readonly PyGlobal[] = [SET, DATETIME, BYTEARRAY, FROM_BUFFER];
+
 /**
  * Converts `value` to what `encodePickle` accepts: plain data, `Uint8Array` as bytes, other typed arrays as
  * numpy arrays, `Map` as dict, `Set` as set, `Date` as a UTC datetime. Descriptions of Python objects are

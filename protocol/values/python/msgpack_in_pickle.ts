@@ -34,9 +34,17 @@ export function packColumns(body: Uint8Array): PyObject {
  * bytes in JavaScript; else undefined.
  */
 export function unpackerOf(value: unknown): (() => unknown) | undefined {
+  const packed = repacked(value);
+  if (packed === undefined) return undefined;
+  const bytes = packed.args[0] as Uint8Array;
+  return packed.callable === UNPACK ? () => decodeMsgpack(bytes) : () => decodeColumns(bytes);
+}
+
+/** If a decoded pickle looks like such a call, returns a new one that has only its bytes; else undefined. */
+export function repacked(value: unknown): PyObject | undefined {
   if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
   const [[bytes], [unpack]] = [value.args, value.callable.args];
   if (!(bytes instanceof Uint8Array)) return undefined;
-  if (unpack === READ_COLUMNS_PY) return () => decodeColumns(bytes);
-  return unpack instanceof PyGlobal && unpack.path === UNPACKB.path ? () => decodeMsgpack(bytes) : undefined;
+  if (unpack === READ_COLUMNS_PY) return packColumns(bytes);
+  return unpack instanceof PyGlobal && unpack.path === UNPACKB.path ? packMsgpack(bytes) : undefined;
 }

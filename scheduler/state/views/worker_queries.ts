@@ -88,6 +88,11 @@ export class WorkerQueries {
     return this.#m.workers.get(address)?.info.owner ?? null;
   }
 
+  /** Whether a worker has joined by token. False for an unknown one. */
+  isJoined(address: Address): boolean {
+    return this.#m.workers.get(address)?.isJoined === true;
+  }
+
   /** Whether Python peers can dial a worker: it is neither relayed nor joined. False for an unknown one. */
   isOpenToPython(address: Address): boolean {
     return this.#m.workers.get(address)?.isOpenToPython === true;
