@@ -42,6 +42,10 @@ export function contactRefusal(
     return `"${address}" is a wildcard address, which can't be dialled: set --host or --contact-address`;
   }
   if (parsed.scheme !== "tcp") return undefined;
+  // Peers tell by its certificate that Python must not get its data unchecked.
+  if (comm.tls?.peer.joined !== undefined) {
+    return `a worker that joined by token must use TLS, not "${address}"`;
+  }
   try {
     checkEncryption("connect to", address, parsed, commOptions);
     return undefined;

@@ -252,3 +252,19 @@ for (const [rules, more] of [["with", { authorization: PKI.rules }], ["without",
     }
   });
 }
+
+Deno.test("Scheduler refuses a joined worker at a plain address, also if it allows plain text", async () => {
+  using _log = new LogWatch();
+  const security = { ...PKI.security, requireEncryption: false };
+  await using scheduler = await Scheduler.start({
+    host: "127.0.0.1",
+    port: 0,
+    security,
+    config: new Config(),
+  });
+  const member = await join(scheduler.address, await PKI.token(scheduler.address));
+  await using comm = await dialAs(scheduler.address, member.security, "worker");
+  const request = registration("tcp://127.0.0.1:1", "plain");
+  const { status, message = "" } = await call(comm, SCHEDULER_OPERATIONS["register-worker"], request);
+  assertMatch(`${status}: ${message}`, /^error: .*joined by token must use TLS/);
+});
