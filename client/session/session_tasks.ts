@@ -9,7 +9,7 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { isKeyInUse } from "../../protocol/messages/types/keys.ts";
-import { NOT_RERUN } from "../../protocol/messages/types/not_rerun.ts";
+import { NOT_RERUN_CODE } from "../../protocol/messages/types/not_rerun.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
@@ -223,8 +223,8 @@ export class SessionTasks implements TaskRegistry {
       await inParts(retrying.map((state) => state.key), ask);
       await this.scheduler.caughtUp(deadline); // wait for the reports that dependent tasks also run again
     } catch (error) {
-      if (!(error instanceof RpcError && error.remote.fields?.["code"] === NOT_RERUN)) throw error;
-      throw new DistributedError(NOT_RERUN, error.remote.message);
+      if (!(error instanceof RpcError && error.remote.fields?.["code"] === NOT_RERUN_CODE)) throw error;
+      throw new DistributedError(NOT_RERUN_CODE, error.remote.message);
     } finally {
       this.#driver.handleNow([{ op: "retry-answer", keyRefs: retrying, running: answers.flat() }]);
     }

@@ -4,14 +4,14 @@ import { keyText } from "../../msgpack/canonical_keys.ts";
 import type { Key } from "./field_validators.ts";
 
 /** The error's code. */
-export const NOT_RERUN = "NOT_RERUN";
+export const NOT_RERUN_CODE = "NOT_RERUN";
 
 /** A task that may not rerun would have to start a second time. */
 export class NotRerun extends Error {
   /** Class name. */
   override readonly name = "NotRerun";
   /** Stable error code. */
-  readonly code = NOT_RERUN;
+  readonly code = NOT_RERUN_CODE;
   /** Key of the task. */
   readonly key: Key;
 

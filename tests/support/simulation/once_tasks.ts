@@ -8,7 +8,7 @@ import type { Session } from "../../../client/session/session.ts";
 import type { KeyState } from "../../../client/state/key_state.ts";
 import { CommClosed } from "../../../comm/core/errors.ts";
 import { DistributedError } from "../../../internal/errors.ts";
-import { NOT_RERUN } from "../../../protocol/messages/types/not_rerun.ts";
+import { NOT_RERUN_CODE } from "../../../protocol/messages/types/not_rerun.ts";
 import type { Setting } from "./setting.ts";
 import { bodyOf, type Definition, NO_ARGUMENTS } from "./workload.ts";
 
@@ -72,7 +72,7 @@ export class OnceTasks {
     try {
       await this.#session.tasks.retry(this.#statesOf(definitions), undefined);
     } catch (error) {
-      const isRefused = error instanceof DistributedError && error.code === NOT_RERUN;
+      const isRefused = error instanceof DistributedError && error.code === NOT_RERUN_CODE;
       const wasDiskFull = (this.#setting.journal?.disk.failedAt ?? -Infinity) > -Infinity;
       if (!isRefused && !isExpected(error) && !wasDiskFull) throw error;
     }
