@@ -15,6 +15,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "formats/common/compression.ts DecompressionError",
     "formats/parquet/thrift.ts IncompleteError",
     "formats/common/writer.ts BadRowError",
+    "formats/json_columns.ts NeedsOtherType",
     "client/connection/reconnector.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
@@ -32,13 +33,17 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "worker/registration/scheduler_connection.ts Restarted",
     "worker/registration/scheduler_stream.ts RelayOffered",
   ],
-  "is matched by its code, which the manual lists": ["security/tls_errors.ts TlsRefusedError"],
+  "is matched by its code, which the manual lists": [
+    "client/session/close_wait.ts ClosingInterrupted",
+    "security/tls_errors.ts TlsRefusedError",
+  ],
   "becomes an exit code or a status of HTTP": [
     "cli/flags/flags.ts UsageError",
     "comm/http/http1.ts BadRequest",
   ],
   "is sent, and arrives as a TaskError or an RpcError": [
     "formats/common/reader.ts BadFileError",
+    "protocol/messages/types/not_rerun.ts NotRerun",
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
     "scheduler/state/model/extension_requests.ts RequestError",
