@@ -46,7 +46,11 @@ Deno.test("In-memory keys are not in the scheduler file, and no role writes any 
     const security = await Security.temporary();
     const schedulerFile = `${folder}/scheduler.json`;
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, schedulerFile });
-    await using _worker = await Worker.start(scheduler.address, { nthreads: 1, security });
+    await using _worker = await Worker.start(scheduler.address, {
+      nthreads: 1,
+      security,
+      localDirectory: folder,
+    });
     const text = await Deno.readTextFile(schedulerFile);
     assert(text.includes(scheduler.address), text);
     for (const pem of [security.tlsClientKey, security.tlsSchedulerKey, security.tlsWorkerKey]) {
