@@ -1222,6 +1222,8 @@ export class Client implements AsyncDisposable {
   }
 
   async #disconnect(): Promise<void> {
+    // A preload's teardown may run tasks. It has a time limit, so closing still ends.
+    if (!this.#preloads.isEmpty) this.#session.lifecycle.acceptTasks();
     await this.#preloads.close();
     this.#noteClosed.dispose();
     await this.#session.close();

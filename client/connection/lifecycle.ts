@@ -78,6 +78,11 @@ export class Lifecycle {
     this.#acceptsTasks = false;
   }
 
+  /** Undoes {@linkcode refuseTasks}. */
+  acceptTasks(): void {
+    this.#acceptsTasks = true;
+  }
+
   /**
    * Returns the deadline of a wait, which the caller must dispose of. `what` names the awaited thing in the
    * timeout error.
