@@ -176,7 +176,7 @@ for (const [id, pattern, name] of RULED) {
     await assertRejects(() => Worker.start(scheduler.address, { nthreads: 1, security: posing }), Error);
     await log.line(
       words(
-        'Refused "register-worker" of tls://127.0.0.1:',
+        'Refused "get_trust" of tls://127.0.0.1:',
         `the certificate "${name("client")}" is a client`,
       ),
     );

@@ -30,8 +30,8 @@ const HANDSHAKE = {
   javascript: { protocol: 1, version: VERSION },
 };
 
-function script(message: unknown, expected: RegExp): Script {
-  const parts = [HANDSHAKE, message].flatMap((one) => encodeFrames(encodeMessage(one)));
+function script(message: unknown, expected: RegExp, before: readonly unknown[] = []): Script {
+  const parts = [HANDSHAKE, ...before, message].flatMap((one) => encodeFrames(encodeMessage(one)));
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;
   for (const part of parts) {
@@ -57,7 +57,7 @@ export function answerOf(role: Role, whom: Role, key: string): Script {
     const data = { [key]: serializeValue("v".repeat(VALUE_LENGTH)) };
     return script({ status: "OK", data }, /get_data/);
   }
-  return role === "client"
-    ? script([{ op: "stream-start" }], /register-client/)
-    : script({ status: "OK", time: 0, "heartbeat-interval": 60, "worker-plugins": {} }, /register-worker/);
+  if (role === "client") return script([{ op: "stream-start" }], /register-client/);
+  const registered = { status: "OK", time: 0, "heartbeat-interval": 60, "worker-plugins": {} };
+  return script(registered, /register-worker/, [{ revoked: [] }]); // after the reply to `get_trust`
 }
