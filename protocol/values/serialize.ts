@@ -34,6 +34,7 @@ import { encodeCloneInSlices, isBuiltinView, viewName } from "./clone/encode.ts"
 import { decodeClone, decodeCloneWithViews } from "./clone/decode.ts";
 import { SlicedPayload } from "../msgpack/sliced_payload.ts";
 import { seemsToSuitColumns } from "../msgpack/columnar_heuristics.ts";
+import { Parts, PARTS_SERIALIZER, partsFromFrames, partsPayload } from "./parts.ts";
 
 export { SerializationError };
 
@@ -142,6 +143,7 @@ function clonePayload(
   addressOf?: AddressOf,
   stated?: Statement,
 ): Serialized | SlicedPayload {
+  if (value instanceof Parts) return partsPayload(value, stated);
   const { body, buffers } = encodeCloneInSlices(value, path, { addressOf });
   const usual = buffers.length === 0
     ? JAVASCRIPT_HEADER
@@ -211,6 +213,8 @@ function fromFrames(
       return daskValue(header, frames);
     case "javascript":
       return fromJavascript(frames, decodeClone);
+    case PARTS_SERIALIZER:
+      return partsFromFrames(header, frames);
     case "pickle":
       return fromPickle(frames[0] ?? missing(), frames.slice(1), known);
     case "error":

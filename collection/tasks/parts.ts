@@ -1,0 +1,45 @@
+/**
+ * How a task makes the parts of its result, and reads those that it takes. It returns `new Parts([...])`, and
+ * gets a `Parts` for each input that is such a result, or a range of one.
+ */
+
+import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import type { Part, PartSize } from "../../protocol/values/parts.ts";
+import { type DescribeNeed, taskMemory } from "../../runtime/memory/task_memory.ts";
+
+export { type Part, Parts, type PartSize } from "../../protocol/values/parts.ts";
+
+/** Makes a part of some bytes, which must not change afterwards. */
+export function partOfBytes(frame: Uint8Array, rows: number, bytes: number = frame.length): Part {
+  return { frame, rows, bytes };
+}
+
+/**
+ * Makes a part of a file in the task's work folder, and takes the file over: it is no longer at `path`.
+ *
+ * @param describe For the error if the part does not fit; it gets the bytes of the file.
+ * @throws {RangeError} With the code `"INPUTS_TOO_LARGE"`, if the part does not fit in memory.
+ */
+export function partOfFile(path: string, { rows, bytes }: PartSize, describe: DescribeNeed): Part {
+  const { size } = statSync(path);
+  taskMemory.reserve(size, () => describe(size));
+  const { buffer, byteOffset, length } = readFileSync(path);
+  rmSync(path);
+  return { frame: new Uint8Array(buffer, byteOffset, length), rows, bytes };
+}
+
+/** Returns the bytes of a part. They must not be changed. */
+export function bytesOfPart({ frame }: Part): Uint8Array {
+  return frame;
+}
+
+/**
+ * Returns the path of a file that has exactly the bytes of a part, until the task ends. It must not be
+ * changed.
+ *
+ * @param sparePath An unused path in the task's work folder, for a part that has no such file yet.
+ */
+export function pathOfPart({ frame }: Part, sparePath: string): string {
+  writeFileSync(sparePath, frame);
+  return sparePath;
+}
