@@ -38,6 +38,7 @@ import { cancelledError, timeoutError } from "../worker/executor/stopped_task_er
 import { runIn } from "./virtual_timers.ts";
 import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
 import type { SimulatedProcess } from "./world/simulated_process.ts";
+import { taskKeyOf } from "../protocol/messages/types/part_ranges.ts";
 
 interface Loaded {
   readonly body: Uint8Array;
@@ -291,7 +292,7 @@ function argumentsOf(
 ): unknown[] {
   const values = deserializeArguments(isolated(args), actorAt);
   if (carried !== undefined) placeCarried(values, carried);
-  const results = new Map(dependencies);
+  const results = new Map(dependencies.map(([name, value]) => [taskKeyOf(name), value]));
   placeInputs(values, references, (name) => {
     const result = results.get(name);
     if (result !== undefined) return deserializeValue(isolated(result));

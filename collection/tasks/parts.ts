@@ -1,13 +1,27 @@
 /**
  * How a task makes the parts of its result, and reads those that it takes. It returns `new Parts([...])`, and
- * gets a `Parts` for each input that is such a result, or a range of one.
+ * calls `partsIn` with each input that is such a result, or a range of one.
  */
 
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import type { Part, PartSize } from "../../protocol/values/parts.ts";
+import { rangeNamed } from "../../protocol/messages/types/part_ranges.ts";
+import { type Part, type PartRange, Parts, type PartSize } from "../../protocol/values/parts.ts";
 import { type DescribeNeed, taskMemory } from "../../runtime/memory/task_memory.ts";
 
 export { type Part, Parts, type PartSize } from "../../protocol/values/parts.ts";
+
+/**
+ * A range of a result in parts, as it stands in the arguments of a task: `rangeOf` in `../shuffle.ts` makes
+ * it. In the client, `P` is the task or Future that will give the result.
+ */
+export type RangeOf<P> = Readonly<Record<string, P>>;
+
+/** Returns the parts that an input stands for. */
+export function partsIn<Note>(input: Parts<Note> | RangeOf<Parts<Note>>): Parts<Note> {
+  if (input instanceof Parts) return input;
+  const [name, parts] = Object.entries(input)[0] as [string, Parts<Note>];
+  return parts.range(rangeNamed(name) as PartRange);
+}
 
 /** Makes a part of some bytes, which must not change afterwards. */
 export function partOfBytes(frame: Uint8Array, rows: number, bytes: number = frame.length): Part {

@@ -20,6 +20,7 @@ import type { JobId } from "../../protocol/messages/monitoring/jobs.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Rejoin, Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
+import { withReferences } from "../python/dask_task_decoder.ts";
 
 /** The methods of the driver that commands are dispatched to. */
 export interface CommandTarget {
@@ -95,7 +96,8 @@ export class SchedulerCommands {
     for (const command of batch) { // hot: per task
       switch (command.op) {
         case "compute-task":
-          if (this.#driver.admits?.(command) !== false) stimuli.push(spans?.stampArrival(command) ?? command);
+          if (this.#driver.admits?.(command) === false) break;
+          stimuli.push(withReferences(spans?.stampArrival(command) ?? command));
           break;
         case "free-keys":
         case "recall-tasks":

@@ -57,6 +57,7 @@ import { TaskInputs, type Values } from "./task_inputs.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
 import { TaskDurationProfile } from "./task_duration_profile.ts";
+import { reportedParts } from "../../protocol/messages/types/part_ranges.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -546,6 +547,7 @@ export class WorkerDriver {
       nbytes: result.nbytes,
       checksum: checksumOf(result),
       omissions: omissionsOf(result),
+      parts: reportedParts(result),
       type: pickledName(typename),
       typename,
       start: start + delay,

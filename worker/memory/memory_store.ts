@@ -7,6 +7,8 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
+import { parseRangeKey } from "../../protocol/messages/types/part_ranges.ts";
+import { type PartRange, rangeOfPayload } from "../../protocol/values/parts.ts";
 
 /** Keeps all results in memory, so every method is synchronous. */
 export class MemoryStore implements Store {
@@ -61,13 +63,25 @@ export class MemoryStore implements Store {
     const values: (readonly [Key, Serialized])[] = [];
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-      const value = this.#values.get(key);
+      const value = this.#values.get(key) ?? this.#rangeOf(key);
       if (value === undefined) continue;
       this.recycler?.noteReader(value);
       values.push([key, value]);
     }
     return new HeldInMemory(values);
   }
+
+  #rangeOf(name: Key): Serialized | undefined {
+    const named = parseRangeKey(name);
+    const whole = named && this.#values.get(named.key);
+    return named && whole && sharedRange(whole, named.range, this.recycler);
+  }
+}
+
+/** Returns a range of a result in memory. They share their frames, which are then never recycled. */
+export function sharedRange(whole: Serialized, range: PartRange, recycler?: BufferRecycler): Serialized {
+  recycler?.noteReader(whole);
+  return rangeOfPayload(whole, range);
 }
 
 /**

@@ -17,6 +17,7 @@ import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { compressForDisk, type SpillCompression } from "./spill_compression.ts";
 import { makeWorkFolder, type WorkFolder } from "./scratch_directory.ts";
+import { type PartRange, PARTS_SERIALIZER, selectRange } from "../../protocol/values/parts.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -38,8 +39,8 @@ export interface ReadOptions {
   readonly memory?: { memoryFor(nbytes: number): Uint8Array } | undefined;
 }
 
-/** A result on disk. */
-export interface Spilled {
+/** A result on disk, or a range of its parts. */
+export interface Readable {
   /** Total uncompressed size of the result's frames. */
   readonly nbytes: number;
   /**
@@ -48,6 +49,12 @@ export interface Spilled {
    * @throws {Error} If the file cannot be read, or fails its checksum.
    */
   read(options?: ReadOptions): Promise<Serialized>;
+}
+
+/** A result on disk. */
+export interface Spilled extends Readable {
+  /** Returns a range of its parts; all of it, if it is not in parts. */
+  range(range: PartRange): Readable;
   /** Releases the result's space on disk. Reads in progress still complete. */
   free(): void;
 }
@@ -97,6 +104,22 @@ export class SpillFolder implements AsyncDisposable {
 
   /** Writes results to one file. Either all of them are written, or none. */
   async write(values: readonly Serialized[]): Promise<Spilled[]> {
+    // Each part gets its own place and checksum, so that it can be read without the others.
+    const isInParts = ({ header, frames }: Serialized) =>
+      header["serializer"] === PARTS_SERIALIZER && frames.length > 1;
+    const units = values.flatMap((value) =>
+      isInParts(value) ? value.frames.map((frame) => new Serialized(value.header, [frame])) : value
+    );
+    const written = await this.#write(units);
+    let next = 0;
+    return values.map((value) =>
+      isInParts(value)
+        ? new SpilledParts(value.header, written.slice(next, next += value.frames.length))
+        : written[next++] as Spilled
+    );
+  }
+
+  async #write(values: readonly Serialized[]): Promise<Spilled[]> {
     const path = `${this.path}/${this.#files++}`;
     const extents: Extent[] = [];
     let end = 0;
@@ -225,8 +248,41 @@ class SpilledResult implements Spilled, Extent {
     });
   }
 
+  range(): Readable {
+    return this;
+  }
+
   free(): void {
     this.#file.free();
+  }
+}
+
+/** A result in parts, or a range of it, whose frames are spilled one by one. */
+class SpilledParts implements Spilled {
+  readonly #header: SerializedHeader;
+  readonly #frames: readonly Spilled[];
+  readonly nbytes: number;
+
+  constructor(header: SerializedHeader, frames: readonly Spilled[]) {
+    this.#header = header;
+    this.#frames = frames;
+    this.nbytes = frames.reduce((total, { nbytes }) => total + nbytes, 0);
+  }
+
+  async read(options?: ReadOptions): Promise<Serialized> {
+    const read = await Promise.all(this.#frames.map((frame) => frame.read(options)));
+    return new Serialized(this.#header, read.flatMap(({ frames }) => frames));
+  }
+
+  range(range: PartRange): Readable {
+    const found = selectRange(this.#header, range);
+    return found === undefined
+      ? this
+      : new SpilledParts(found.header, this.#frames.slice(found.from, found.to));
+  }
+
+  free(): void {
+    for (const frame of this.#frames) frame.free();
   }
 }
 

@@ -11,12 +11,14 @@ import { bytesText } from "../../internal/units.ts";
 import { processLedger } from "../../runtime/memory/ledger.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { HeldInMemory } from "./memory_store.ts";
+import { HeldInMemory, sharedRange } from "./memory_store.ts";
 import type { AdmissionQueue } from "./admission_queue.ts";
 import { ReadRetries } from "./read_retries.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
-import type { Spilled, SpillFolder } from "./spill_folder.ts";
+import type { Readable, Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
+import { parseRangeKey, taskKeyOf } from "../../protocol/messages/types/part_ranges.ts";
+import { rangeOfPayload } from "../../protocol/values/parts.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -141,13 +143,22 @@ export class SpillingStore implements Store {
   unread(keys: readonly Key[]): number {
     let nbytes = 0;
     if (this.#spilled.size === 0) return nbytes; // hot: for each transfer
-    for (const key of keys) if (!this.#large.has(key)) nbytes += this.#spilled.get(key)?.nbytes ?? 0;
+    for (const key of keys) {
+      const stored = this.has(key) ? key : taskKeyOf(key);
+      if (!this.#large.has(stored) && this.#spilled.has(stored)) nbytes += this.sizeOf(key);
+    }
     return nbytes;
   }
 
-  /** Returns the bytes of a result; 0 if the store does not have it. */
-  sizeOf(key: Key): number {
-    return (this.#small.get(key) ?? this.#large.get(key) ?? this.#spilled.get(key))?.nbytes ?? 0;
+  /** Returns the bytes of a result, or of a range; 0 if the store does not have it. */
+  sizeOf(name: Key): number {
+    const stored = this.#small.get(name) ?? this.#large.get(name) ?? this.#spilled.get(name);
+    const named = stored === undefined ? parseRangeKey(name) : undefined;
+    if (named === undefined) return stored?.nbytes ?? 0;
+    const { key, range } = named;
+    const whole = this.#small.get(key) ?? this.#large.get(key);
+    return (whole === undefined ? this.#spilled.get(key)?.range(range) : rangeOfPayload(whole, range))
+      ?.nbytes ?? 0;
   }
 
   has(key: Key): boolean {
@@ -218,9 +229,10 @@ export class SpillingStore implements Store {
     let isWhole = true;
     for (const key of keys) {
       const small = this.#small.get(key);
-      const value = small ?? this.#large.get(key) ?? this.#read(key);
+      const stored = small ?? this.#large.get(key) ?? this.#read(key);
+      const value = stored ?? this.#takeRange(key);
       if (value === undefined) continue;
-      if (small === undefined) {
+      if (small === undefined && stored !== undefined) {
         this.#users.set(key, (this.#users.get(key) ?? 0) + 1);
         this.#unused.delete(key);
         used.push(key);
@@ -258,12 +270,7 @@ export class SpillingStore implements Store {
       known.waiters++;
       return known.result;
     }
-    const startedAt = this.#parts.clock.now();
-    const readWith = (room?: Promise<void>) => spilled.read({ room, memory: this.recycler });
-    const read = () => this.#parts.admissions?.pass(spilled.nbytes, readWith) ?? readWith();
-    const isKept = () => this.#spilled.get(key) === spilled; // once deleted, its file may be gone
-    const result = this.#retries.run(read, isKept).then((value) => {
-      this.#count(this.traffic.read, [value], startedAt);
+    const result = this.#readFrom(key, spilled).then((value) => {
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
       this.recycler?.noteReadBack(value, reading.waiters); // before it can be evicted again
@@ -278,6 +285,33 @@ export class SpillingStore implements Store {
     const reading: Reading = { result, waiters: 1 };
     this.#reading.set(key, reading);
     return result;
+  }
+
+  /** Returns a range of a result. One that is read from disk is only for the caller, and is not stored. */
+  #takeRange(name: Key): Serialized | Promise<Serialized | undefined> | undefined {
+    const named = parseRangeKey(name);
+    if (named === undefined) return undefined;
+    const { key, range } = named;
+    const [whole, spilled] = [this.#small.get(key) ?? this.#large.get(key), this.#spilled.get(key)];
+    if (whole !== undefined) return sharedRange(whole, range, this.recycler);
+    return spilled && this.#readFrom(key, spilled, spilled.range(range)).then((value) => {
+      processLedger.noteDropped(value.nbytes); // it is garbage as soon as the caller is done
+      return value;
+    }, (error) => {
+      if (this.#spilled.get(key) === spilled) this.#lose(key, error);
+      return undefined;
+    });
+  }
+
+  /** Reads `wanted`, which is all or a range of `spilled`, when there is room for it. */
+  async #readFrom(key: Key, spilled: Spilled, wanted: Readable = spilled): Promise<Serialized> {
+    const startedAt = this.#parts.clock.now();
+    const readWith = (room?: Promise<void>) => wanted.read({ room, memory: this.recycler });
+    const read = () => this.#parts.admissions?.pass(wanted.nbytes, readWith) ?? readWith();
+    const isKept = () => this.#spilled.get(key) === spilled; // once deleted, its file may be gone
+    const value = await this.#retries.run(read, isKept);
+    this.#count(this.traffic.read, [value], startedAt);
+    return value;
   }
 
   #lose(key: Key, error: unknown): void {

@@ -62,6 +62,9 @@ export interface Store {
    * Loads results into memory and keeps them there until the returned object is disposed of. Returns a
    * promise only if a result has to be read first. Results that are deleted meanwhile are still included;
    * those that turn out to be lost are left out.
+   *
+   * A `rangeKey` that is not stored itself gives that range of the whole result. The other parts are neither
+   * read nor kept in memory for it.
    */
   take(keys: readonly Key[]): Held | Promise<Held>;
 }

@@ -2,11 +2,12 @@
 
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
-import { unpackTask } from "../../protocol/messages/types/opaque_deno_task.ts";
-import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { type PackedTask, unpackTask } from "../../protocol/messages/types/opaque_deno_task.ts";
+import { isNative, type NativeSpec, type OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { decodePickle } from "../../protocol/pickle/decode.ts";
 import { plainFromPython } from "../../protocol/values/python/convert.ts";
 import type { Executor } from "../executor/executor.ts";
+import type { Assignment } from "../state/stimulus.ts";
 
 /** Maximum number of functions that the executor keeps. */
 const FUNCTIONS_MAX = 1000;
@@ -27,7 +28,7 @@ export class DaskTaskDecoder {
    * @throws {TypeError} If it is a Python task.
    */
   readonly read = (spec: OpaqueSpec): NativeSpec => { // hot: per task
-    const { body, args, references } = unpackTask(bytesIn(spec));
+    const { body, args, references } = unpacked(spec);
     const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
     if (!this.#known.delete(hash)) this.#executor.addFunction(hash, body);
     this.#known.add(hash);
@@ -42,6 +43,22 @@ export class DaskTaskDecoder {
       return;
     }
   }
+}
+
+/** Adds the references to a task from Dask's scheduler, because they say which ranges of inputs it takes. */
+export function withReferences(task: Assignment): Assignment { // hot: per task
+  if (isNative(task.run_spec)) return task;
+  try {
+    return { ...task, references: unpacked(task.run_spec).references };
+  } catch {
+    return { ...task, references: [] }; // it fails with this error when it is run
+  }
+}
+
+const unpackedTasks = new WeakMap<OpaqueSpec, PackedTask>();
+
+function unpacked(spec: OpaqueSpec): PackedTask {
+  return unpackedTasks.getOrInsertComputed(spec, () => unpackTask(bytesIn(spec)));
 }
 
 function bytesIn({ header, frames }: OpaqueSpec): Uint8Array {

@@ -60,6 +60,7 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): Task
   ts.nbytes = nbytes;
   ts.checksum = stimulus.checksum;
   ts.omissions = stimulus.omissions;
+  ts.parts = stimulus.parts;
   ts.type = stimulus.type;
   ts.typename = stimulus.typename;
   ts.thread = stimulus.thread;

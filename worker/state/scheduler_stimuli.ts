@@ -21,6 +21,8 @@ import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./task_timeouts.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";
+import { addRange, rangeKeysOf } from "./ranges.ts";
+import type { Assignment } from "./stimulus.ts";
 
 // Replicas rank below tasks of default priority, and above those of low priority; see Dask's
 // `_handle_acquire_replicas`.
@@ -45,7 +47,7 @@ export function unpause(m: WorkerMachine): void {
 }
 
 /** Handles `compute-task`: the scheduler assigns a task to this worker. */
-export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // hot: per task
+export function computeTask(m: WorkerMachine, stimulus: Assignment): void { // hot: per task
   const generation = m.generation;
   const ts = m.ensureTask(stimulus.key, stimulus.priority, generation);
   m.note(ts, "compute-task");
@@ -65,7 +67,13 @@ export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // 
   ts.generation = generation;
   // A task that is still running keeps its old requirements, so that it releases what it reserved.
   if (!ts.holdsResources) ts.resources = restrictionsOf(stimulus);
+  ts.ranges = rangeKeysOf(stimulus);
   for (const input of inputsOf(stimulus)) {
+    const range = ts.ranges?.get(input[0]);
+    if (range !== undefined) {
+      addRange(m, ts, input, range);
+      continue;
+    }
     const dependency = m.ensureTask(input[0], stimulus.priority, generation);
     if (dependency.state !== State.MEMORY) dependency.nbytes = input[1];
     ts.addDependency(dependency);

@@ -17,6 +17,13 @@ import type {
   StealRequest,
 } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import type { ReportedPart } from "../../protocol/messages/types/part_ranges.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+
+/** A `compute-task`. If Dask's scheduler has sent it, the driver adds the references in its run spec. */
+export interface Assignment extends ComputeTask {
+  readonly references?: readonly Reference[];
+}
 
 /** A task returned. The driver has already stored the result; `drop-data` deletes it if it is unwanted. */
 export interface ExecuteSuccess {
@@ -28,6 +35,7 @@ export interface ExecuteSuccess {
   readonly nbytes: number;
   readonly checksum?: number;
   readonly omissions?: number | undefined;
+  readonly parts?: readonly ReportedPart[] | undefined;
   /** Pickle of the result's type, or of its name. */
   readonly type: Uint8Array;
   /** Name of the result's type. */
@@ -213,7 +221,7 @@ export interface Rejoin {
 
 /** Everything that the state machine handles. */
 export type Stimulus =
-  | ComputeTask
+  | Assignment
   | FreeKeys
   | AcquireReplicas
   | RemoveReplicas

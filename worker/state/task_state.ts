@@ -14,6 +14,7 @@ import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
 import type { ExecuteFailure, ExecuteReschedule, ExecuteSuccess, Secede } from "./stimulus.ts";
+import type { ReportedPart } from "../../protocol/messages/types/part_ranges.ts";
 
 /** Task states, as small integers that index the transition table. */
 export const State = {
@@ -161,6 +162,11 @@ export class TaskState implements HeapItem {
   place: number = -1;
   /** The task's inputs, without duplicates. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
+  /**
+   * The `rangeKey` of each input of which the task takes only a range, by the input's key (`ranges.ts`); null
+   * if there is none, or the task has ended.
+   */
+  ranges: ReadonlyMap<Key, Key> | null = null;
   /** Tasks that need this one's result. */
   dependents: Members<TaskState> = NONE;
   /** Dependencies that are not in memory. */
@@ -190,6 +196,8 @@ export class TaskState implements HeapItem {
   checksum: number | undefined = undefined;
   /** Checksum of what the result lacks; undefined unless this worker computed it, and it is incomplete. */
   omissions: number | undefined = undefined;
+  /** Sizes of the result's parts; undefined unless this worker computed it, and it is in parts. */
+  parts: readonly ReportedPart[] | undefined = undefined;
   /** Pickle of the result's type, or of its name; `null` if unknown. */
   type: Uint8Array | null = null;
   /** Name of the result's type. */

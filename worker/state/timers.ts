@@ -4,11 +4,12 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { cancelledRunsDeadline, endCancelledRuns } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./worker_machine.ts";
-import { State } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 import { endTimedRuns, timedRunsDeadline } from "./task_timeouts.ts";
+import { takeRangeLocally, taskKeysOf } from "./ranges.ts";
 
 /**
  * Back-off in seconds before a busy peer is asked again. It doubles with each consecutive "busy" reply, up to
@@ -44,12 +45,13 @@ export function tick(m: WorkerMachine): void {
 }
 
 function findMissing(m: WorkerMachine): void {
-  if (m.missing.size === 0) return;
-  const keys: Key[] = [];
+  const missing: TaskState[] = [];
   for (const ts of m.missing) {
     assertTask(ts.state === State.MISSING, ts, "is in the missing set, but not in state missing");
-    keys.push(ts.key);
+    if (!takeRangeLocally(m, ts)) missing.push(ts);
   }
+  if (missing.length === 0) return;
+  const keys = taskKeysOf(m, missing);
   m.instructions.push({ op: "request-refresh-who-has", keys, stimulus_id: m.stimulusId });
 }
 

@@ -4,13 +4,14 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { GatherFailureInfo } from "../../protocol/messages/requests/data_transfer.ts";
 import { backOff } from "./timers.ts";
 import type { Transfer, WorkerMachine } from "./worker_machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";
 import type { GatherFailure, GatherNetworkFailure, GatherSuccess, UpdateData } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
+import { taskKeysOf } from "./ranges.ts";
 
 const NO_PRIORITY = [] as const;
 
@@ -106,13 +107,14 @@ function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): vo
 export function gatherBusy(m: WorkerMachine, worker: Address): void {
   backOff(m, worker);
   assert(m.busyWorkers.has(worker), () => `"${worker}" is busy, but has no back-off`);
-  const keys: Key[] = [];
+  const blocked: TaskState[] = [];
   for (const ts of gatherDone(m, worker)) {
     m.recommend(ts, State.FETCH);
-    if (isEveryHolderBusy(m, ts)) keys.push(ts.key);
+    if (isEveryHolderBusy(m, ts)) blocked.push(ts);
   }
   // For results whose known holders are all busy, ask the scheduler whether there are other holders.
-  if (keys.length > 0) {
+  if (blocked.length > 0) {
+    const keys = taskKeysOf(m, blocked);
     m.instructions.push({ op: "request-refresh-who-has", keys, stimulus_id: m.stimulusId });
   }
 }
@@ -168,13 +170,14 @@ function reportFetchFailures(
     isFinal: false,
   },
 ): void {
-  const keys: Key[] = [];
+  const failed: TaskState[] = [];
   for (const ts of tasks) {
     if (ts.state !== State.FLIGHT && ts.state !== State.FETCH) continue; // arrived, or no longer needed
     if (++ts.failedTransfers < FAILED_TRANSFERS_MAX && !fault.isFinal) continue;
     ts.failedTransfers = 0;
-    keys.push(ts.key);
+    failed.push(ts);
   }
-  if (keys.length === 0) return;
+  if (failed.length === 0) return;
+  const keys = taskKeysOf(m, failed);
   m.instructions.push({ op: "fetch-failed", worker, keys, reason: fault.reason, stimulus_id: m.stimulusId });
 }

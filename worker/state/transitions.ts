@@ -43,6 +43,7 @@ import {
   toMissing,
 } from "./transitions_gather.ts";
 import { memoryReleased, releasedForgotten, toReleased } from "./transitions_release.ts";
+import { dropRanges } from "./ranges.ts";
 
 /** The function that performs one transition. */
 export type Step = (m: WorkerMachine, ts: TaskState, payload: Payload) => void;
@@ -107,6 +108,10 @@ export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STA
  */
 export function runTransitions(m: WorkerMachine): void { // hot: per task
   makeTransitions(m);
+  while (m.endedWithRanges.length > 0) {
+    dropRanges(m, m.endedWithRanges.pop() as TaskState);
+    makeTransitions(m);
+  }
   if (m.releasedNeeded.length === 0) return;
   for (let ts = m.releasedNeeded.pop(); ts !== undefined; ts = m.releasedNeeded.pop()) {
     if ((ts.state === State.RELEASED || ts.state === State.CANCELLED) && isNeeded(ts)) {
@@ -146,6 +151,7 @@ export function transition(m: WorkerMachine, ts: TaskState, finish: State, paylo
   const step = TRANSITIONS.get(start, finish);
   if (step !== undefined) {
     step(m, ts, payload);
+    if (ts.ranges !== null && !ts.isProcessing()) m.endedWithRanges.push(ts);
     m.story.add(ts.key, start, finish, ts.state, m.stimulusId, m.now);
   } else if (start !== State.RELEASED && finish !== State.RELEASED) {
     viaReleased(m, ts, finish, payload);

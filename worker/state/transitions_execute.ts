@@ -72,18 +72,18 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
     permissions: run.permissions,
     program: run.program,
     run_spec: run.spec,
-    dependencies: keysOf(ts.dependencies),
+    dependencies: inputKeysOf(ts),
     actor: run.isActor,
     inline_result: ts.inlineResult,
     annotations: run.annotations,
   });
 }
 
-function keysOf(tasks: readonly TaskState[]): readonly Key[] {
-  if (tasks.length === 0) return NO_KEYS;
-  return tasks.map((ts) => {
+function inputKeysOf({ dependencies, ranges }: TaskState): readonly Key[] {
+  if (dependencies.length === 0) return NO_KEYS;
+  return dependencies.map((ts) => {
     assertTask(ts.state === State.MEMORY, ts, "is an input of a starting task, but is not in memory");
-    return ts.key;
+    return ranges?.get(ts.key) ?? ts.key;
   });
 }
 
@@ -200,6 +200,7 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   const message = finishedMessage(ts, ts.finishedRunId, m.stimulusId);
   if (ts.checksum !== undefined) message.checksum = ts.checksum;
   if (ts.omissions !== undefined) message.omissions = ts.omissions;
+  if (ts.parts !== undefined) message.parts = ts.parts;
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);
 }

@@ -42,7 +42,7 @@ export function fetchFlight(m: WorkerMachine, ts: TaskState): void {
 export function flightMemory(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.done, ts, "is in memory before its transfer ended");
   toMemory(m, ts);
-  sendAddKeys(m, ts);
+  if (!m.ranges.has(ts)) sendAddKeys(m, ts);
 }
 
 /** Queues the result to be fetched again if its transfer has ended. Otherwise does nothing. */

@@ -46,7 +46,7 @@ export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.nbytes <= m.nbytes, ts, "has a result that is larger than all results together");
   m.nbytes -= ts.nbytes;
   toReleased(m, ts);
-  if (!m.isQuiet || ts.wasAdded) {
+  if ((!m.isQuiet || ts.wasAdded) && !m.ranges.has(ts)) {
     m.instructions.push({ op: "release-worker-data", key: ts.key, stimulus_id: m.stimulusId });
   }
   for (const dependent of ts.dependents.list) {

@@ -97,6 +97,11 @@ function validateEdges(m: WorkerMachine, ts: TaskState): void {
 }
 
 function validateByState(m: WorkerMachine, ts: TaskState): void {
+  assert(ts.ranges === null || ts.isProcessing(), "The task has ended, but still has its ranges");
+  assert(
+    !m.ranges.has(ts) || ts.dependents.size > 0 || ts.state === State.CANCELLED,
+    "The range is kept, although no task takes it",
+  );
   assert(
     !ts.done || ts.state === State.MEMORY || ts.state === State.ERROR,
     "The task is marked as done, but is in neither memory nor error",

@@ -86,6 +86,8 @@ export class WorkerMachine {
   readonly keysAreReused: boolean;
   /** All tasks. */
   readonly tasks = new KeyTable<Key, TaskState>();
+  /** The records among `tasks` that are ranges to fetch, with the keys of their results; see `ranges.ts`. */
+  readonly ranges = new Map<TaskState, Key>();
   /** Number of tasks in each state. */
   readonly counts: number[] = STATE_NAMES.map(() => 0);
   /** Tasks in `READY`, by priority. A task's priority must not change while it is in the heap. */
@@ -173,6 +175,8 @@ export class WorkerMachine {
 
   /** Released or cancelled tasks that others may be waiting for, and so may have to be fetched again. */
   readonly releasedNeeded: TaskState[] = [];
+  /** Tasks with ranges that may have ended during the current stimulus. */
+  readonly endedWithRanges: TaskState[] = [];
   /** Instructions collected during the current `handle` call. */
   instructions: Instruction[] = [];
   /** Keys of the `add-keys` message for the current stimulus; null if there is none yet. */
@@ -246,6 +250,7 @@ export class WorkerMachine {
     this.setState(ts, State.FORGOTTEN);
     this.counts[State.FORGOTTEN] = 0;
     this.tasks.delete(ts.key);
+    if (this.ranges.size > 0) this.ranges.delete(ts);
   }
 
   /** Records that `peer` holds the result of `ts`. */
@@ -291,6 +296,9 @@ export class WorkerMachine {
       const ts = this.tasks.get(key as Key);
       if (ts !== undefined) this.updateHolders(ts, whoHas[key] as readonly Address[]);
     }
+    for (const [ts, key] of this.ranges) {
+      if (Object.hasOwn(whoHas, key)) this.updateHolders(ts, whoHas[key] as readonly Address[]);
+    }
   }
 
   /**
@@ -332,7 +340,7 @@ export class WorkerMachine {
     this.clearHolders(ts);
     ts.clearWaitingFor();
     ts.nbytes = -1;
-    ts.checksum = ts.omissions = undefined;
+    ts.checksum = ts.omissions = ts.parts = undefined;
     ts.previous = State.NONE;
     ts.next = State.NONE;
     ts.done = false;

@@ -79,7 +79,8 @@ function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
 const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   op: "task-finished",
   size: 13,
-  fits: ({ startstops, metadata }) => startstops.at(-1)?.action === "compute" && isEmpty(metadata),
+  fits: ({ startstops, metadata, parts }) =>
+    startstops.at(-1)?.action === "compute" && isEmpty(metadata) && parts === undefined,
   write(message, to) {
     const { startstops } = message;
     const run = startstops.at(-1);
@@ -112,6 +113,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     checksum: from.next() ?? undefined,
     omissions: from.repeated() ?? undefined,
     metadata: EMPTY,
+    parts: undefined,
   }),
 };
 
@@ -128,7 +130,7 @@ function readSteps(from: ValueReader): unknown { // hot: per task
 const keyInMemory: CompactForm<KeyInMemory> = { // hot: per task
   op: "key-in-memory",
   size: 5,
-  fits: ({ type, workers }) => type !== undefined && workers !== undefined,
+  fits: ({ type, workers, parts }) => type !== undefined && workers !== undefined && parts === undefined,
   write(message, to) {
     to.value(message.key);
     to.repeated(message.type);
@@ -143,6 +145,7 @@ const keyInMemory: CompactForm<KeyInMemory> = { // hot: per task
     workers: from.repeated(),
     result: from.next() ?? undefined,
     nbytes: from.next() ?? undefined,
+    parts: undefined,
   }),
 };
 

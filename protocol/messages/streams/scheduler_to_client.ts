@@ -33,6 +33,7 @@ import {
 import { keyParts, type Parts } from "../types/message_splitting.ts";
 import { withShortError } from "../types/shorten_error.ts";
 import { aboutKey, type CloseStream } from "./client_to_scheduler.ts";
+import { areReportedParts, type ReportedPart } from "../types/part_ranges.ts";
 
 /**
  * Scheduler → client, not in Dask: acknowledges the client's message with this sequence number. Task reports
@@ -87,6 +88,8 @@ export interface KeyInMemory {
   readonly result?: Uint8Array | undefined;
   /** Not in Dask: size in bytes of a result that must be fetched, as measured by its worker. */
   readonly nbytes?: number | undefined;
+  /** Not in Dask: the size of each part, if the result is in parts. */
+  readonly parts?: readonly ReportedPart[];
 }
 
 /** Scheduler → client: the task failed. */
@@ -212,7 +215,8 @@ function parseStillWanted(message: RawMessage): StillWanted {
 }
 
 function parseKeyInMemory(message: RawMessage): KeyInMemory { // hot: per task
-  const { result, nbytes, workers } = message;
+  const { result, nbytes, workers, parts } = message;
+  if (parts !== undefined && !areReportedParts(parts)) refuse(message, "parts", "a list of sizes");
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
   if (nbytes !== undefined) checkNumber(message, "nbytes");
   if (workers !== undefined && !isNameList(workers)) refuse(message, "workers", "a list of addresses");

@@ -39,6 +39,7 @@ import { keyParts, type Parts } from "../types/message_splitting.ts";
 import { checkTopics } from "../requests/coordination.ts";
 import { withShortError } from "../types/shorten_error.ts";
 import type { StartStop } from "../types/start_stop.ts";
+import { areReportedParts, type ReportedPart } from "../types/part_ranges.ts";
 
 /** Maximum characters of a {@linkcode FetchFailed.reason}; the rest is truncated. */
 const REASON_MAX = 1000;
@@ -84,6 +85,8 @@ export interface TaskFinished {
   readonly checksum?: number;
   /** Not in Dask: a signed 32-bit checksum of what the result lacks. Absent if it is complete. */
   readonly omissions?: number;
+  /** Not in Dask: the size of each part, if the result is in parts and this worker computed it. */
+  readonly parts?: readonly ReportedPart[];
 }
 
 /** Worker → scheduler: a task failed. */
@@ -241,7 +244,10 @@ function parseTaskFinished(message: RawMessage): TaskFinished { // hot: per task
   checkNumber(message, "run_id");
   checkSize(message, "nbytes");
   checkName(message, "typename");
-  const { result, checksum, omissions } = message as { readonly [Field in keyof TaskFinished]?: unknown };
+  const { result, checksum, omissions, parts } = message as {
+    readonly [Field in keyof TaskFinished]?: unknown;
+  };
+  if (parts !== undefined && !areReportedParts(parts)) refuse(message, "parts", "a list of sizes");
   if (omissions !== undefined && !Number.isInteger(omissions)) refuse(message, "omissions", "an integer");
   if (checksum !== undefined && !Number.isInteger(checksum)) refuse(message, "checksum", "an integer");
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");

@@ -23,6 +23,7 @@ import {
   REUSED_BYTES_MIN,
   unpackPayload,
 } from "./batch_format.ts";
+import { taskKeyOf } from "../../../protocol/messages/types/part_ranges.ts";
 
 type Connections = Pick<Programs, "isConnected">;
 
@@ -191,7 +192,7 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
     // `references` and `dependencies` usually list the inputs in the same order.
     if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i;
     else {
-      positions ??= new StringMap(dependencies.map(([name], position) => [name, position]));
+      positions ??= new StringMap(dependencies.map(([name], position) => [taskKeyOf(name), position]));
       packed[0] = positions.get(key) ?? key;
     }
     return packed as unknown as PackedReference;
