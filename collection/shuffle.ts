@@ -32,6 +32,7 @@ export const MOVING: TaskOptions = { cache: false, pure: true };
  *
  * @param divideAll Returns a task for each old partition, which gives `packPieces(chunks, bounds)`.
  * @param regroup Returns a task that divides the rows of some pieces again. Default: it moves their chunks.
+ * @param pick Returns the task that takes one piece out of a result.
  */
 export function shuffleInRounds<P = Piece>(
   length: number,
@@ -42,8 +43,8 @@ export function shuffleInRounds<P = Piece>(
     shared: undefined,
     options: MOVING,
   }) as never,
+  pick: (pieces: Delayed<P[]>, index: number) => Delayed<P> = piecePicker<P>(),
 ): LaterPiece<P>[][] {
-  const pick = piecePicker<P>();
   const rounds = Math.max(1, roundsFor(length), roundsFor(count));
   const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
   const divide = (low: number, high: number) => boundsOf(low, high, Math.min(fanOut, high - low));

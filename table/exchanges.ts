@@ -13,6 +13,7 @@ import {
   type Partition,
   type Stage,
   type Stages,
+  tableTask,
   withClauses,
 } from "./stages.ts";
 import type { Piece, Schema } from "./tasks/common/contract.ts";
@@ -145,12 +146,14 @@ function shuffled(
   const middle = stages.reading("shuffle", format, [], 0).branches[0] as Branch;
   const [input = ""] = Object.keys(middle.formats);
   const regroup = stages.passFunction<Piece[]>(middle, "shuffle", { kind: "divide" }, MOVING);
+  const take = tableTask("takePiece", { name: "shuffle", shared: undefined, options: MOVING });
   const pieces = shuffleInRounds<Piece>(
     lengthOf(stage),
     count,
     (bounds) => stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds),
     ({ pieces, bounds }): Delayed<Piece[]> =>
       regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
+    (piece, index) => take({ piece, index } as never),
   );
   return { ...stages.reading(name, format, pieces, given.estimate), owned: given.owned };
 }

@@ -9,6 +9,7 @@ import { bytesText } from "../internal/units.ts";
 import { BROADCAST_BYTES, REPEATABLE } from "./joins.ts";
 import type { Node } from "./plans.ts";
 import type { Stage, Stages } from "./stages.ts";
+import type { Schema } from "./tasks/common/contract.ts";
 
 /** Returns all rows of a stage. */
 export async function allRows(stages: Stages, stage: Stage): Promise<unknown[]> {
@@ -32,7 +33,7 @@ export async function* partitionRows(stages: Stages, stage: Stage, ahead: number
 /**
  * Returns the writer of a stage's rows. With a cache, they are computed by other tasks, which it can store.
  */
-export function writerOf(stages: Stages, given: Stage): PartWriter {
+export function writerOf(stages: Stages, given: Stage, schema: Schema): PartWriter {
   const pieces = () => stages.passes(given, "rows", { kind: "piece" }).map((piece) => [piece]);
   const stage = stages.job.isCached ? stages.reading("write", { kind: "pieces" }, pieces(), 0) : given;
   return {
@@ -40,7 +41,7 @@ export function writerOf(stages: Stages, given: Stage): PartWriter {
       return stages.passes(stage, "write", { kind: "write", destination }, IMPURE);
     },
     merge(destination, files) {
-      const staged = stages.reading("write", { kind: "staged", destination }, [files], 0);
+      const staged = stages.reading("write", { kind: "staged", destination, schema }, [files], 0);
       return stages.passes(staged, "file", { kind: "merge", destination }, IMPURE)[0] as Delayed<Part>;
     },
   };

@@ -404,7 +404,7 @@ export class Table implements AsyncIterable<Row> {
     const sink = sinkOf(format, folder, others);
     const use = { kind: "files", format, partitionBy: sink.options.partitionBy ?? [] } as const;
     return await this.#run(method, ofJob, use, async (query) => {
-      const writer = writerOf(query.stages, await lastStage(query));
+      const writer = writerOf(query.stages, await lastStage(query), resultOf(query).schema);
       return await writeOutput(query.stages.job, sink, writer);
     });
   }

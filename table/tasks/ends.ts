@@ -1,77 +1,82 @@
-/** The ends of passes: they make the task's result from the temporary table that has its rows. */
+/** The ends of passes: each runs the query of a pass into its sink, and makes the task's result. */
 
 import type { Output, Skipped } from "../../collection/tasks/contract.ts";
+import { partOfBytes, partOfFile, Parts } from "../../collection/tasks/parts.ts";
 import { chunkOf, chunksOfRows, pieceOf as bagPieceOf } from "../../collection/tasks/pieces.ts";
-import { compareBy } from "../../protocol/values/serialize.ts";
-import type { Pass, PassInput, Piece } from "./common/contract.ts";
+import { bytesText } from "../../internal/units.ts";
+import type { Pass, PassInput, PieceNote } from "./common/contract.ts";
 import { TARGET } from "./common/sql_text.ts";
-import { piecesOf, summarize, type Summary } from "./engine/pieces.ts";
-import { rowsIn } from "./engine/rows.ts";
+import { NO_ROWS, PieceFiles, summarize, type Summary } from "./engine/pieces.ts";
+import { rowsIn, storeQuery } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
 
-const NO_ROWS: Summary = { rows: 0, bytes: 0, checksum: 0 };
+/** The result of a task. */
+export interface Ended {
+  readonly result: object;
+  /** Set if its rows are compared after a recomputation; see `common/comparison.ts`. */
+  readonly summaries?: readonly Summary[];
+}
 
-/**
- * Returns the result that the end of a pass describes.
- *
- * @param checksum That of the rows which the query has aggregated; see `common/comparison.ts`.
- */
+/** Runs `query` into the end of a pass. */
 export async function endPass(
   session: Session,
-  table: string,
+  query: string,
   { end, approximate }: Pass,
   { index, bounds = [] }: PassInput,
   skipped: Skipped,
-  checksum: number,
-): Promise<unknown> {
-  const output = (value: unknown): Output => ({ value, skipped });
-  const summary = async () => (await summarize(session, table, "0", approximate)).get(0) ?? NO_ROWS;
-  const compared = (result: object, sizes: readonly Summary[]) =>
-    compareBy(sizes.reduce((total, size) => (total + size.checksum) | 0, checksum), result);
+): Promise<Ended> {
+  const output = (value: unknown) => ({ result: { value, skipped } satisfies Output });
   switch (end.kind) {
     case "rows":
-      return output((await Array.fromAsync(rowsIn(session, table))).flat());
-    case "piece": {
-      const size = await summary();
-      const [piece] = await piecesOf(session, table, [{ query: `from ${table}`, size }]);
-      return compared({ ...piece, skipped }, [size]);
-    }
+      return output((await Array.fromAsync(rowsIn(session, await storeQuery(session, query)))).flat());
+    case "piece":
+    case "divide":
+      return await writePieces(session, query, end.kind === "divide" ? bounds : [0, 1], approximate, skipped);
     case "bag": {
+      const table = await storeQuery(session, query);
       const chunks = await Array.fromAsync(rowsIn(session, table), (rows) => chunksOfRows(rows));
-      return compared(bagPieceOf([chunkOf({ rows: [], skipped }), ...chunks.flat()]), [await summary()]);
-    }
-    case "divide": {
-      const summaries = await summarize(session, table, positionIn(bounds), approximate);
-      return compared(await divide(session, table, summaries, bounds, skipped), [...summaries.values()]);
+      const summaries = await summarize(session, `from ${table}`, await session.describe(table), approximate);
+      return {
+        result: bagPieceOf([chunkOf({ rows: [], skipped }), ...chunks.flat()]),
+        summaries: [...summaries.values()],
+      };
     }
     case "write":
-      return output(await (await import("./writers.ts")).writeRows(session, table, end.destination, index));
+      return output(await (await import("./writers.ts")).writeRows(session, query, end.destination, index));
     case "merge":
-      return await (await import("./writers.ts")).writeAllRows(session, table, end.destination);
+      return { result: await (await import("./writers.ts")).writeAllRows(session, query, end.destination) };
   }
 }
 
-/** Returns an expression for the number of the range that a row's target is in. */
-function positionIn(bounds: readonly number[]): string {
-  return ["0", ...bounds.slice(1, -1).map((bound) => `(${TARGET} >= ${bound})::integer`)].join(" + ");
+/** Makes a result that has a piece for each range of targets between `bounds`. */
+async function writePieces(
+  session: Session,
+  query: string,
+  bounds: readonly number[],
+  approximate: readonly string[],
+  skipped: Skipped,
+): Promise<Ended> {
+  const [count, [first = 0]] = [bounds.length - 1, bounds];
+  // Rows keep their target for as long as they have further rounds ahead.
+  const isLastRound = bounds.at(-1) === first + count;
+  const schema = (await session.describe(query)).filter(({ name }) => name !== TARGET || !isLastRound);
+  const files = await PieceFiles.of(session, schema);
+  const position = isLastRound
+    ? `${TARGET} - ${first}`
+    : bounds.slice(1, -1).map((bound) => `(${TARGET} >= ${bound})::integer`).join(" + ");
+  const paths = count === 1 ? new Map([[0, await files.write(query)]]) : await files.divide(query, position);
+  const summaries = await files.summarize([...paths.values()], approximate);
+  const parts = Array.from({ length: count }, () => partOfBytes(new Uint8Array(0), 0));
+  for (const [i, [position, path]] of [...paths].entries()) {
+    const size = summaries[i] ?? NO_ROWS;
+    if (size.rows > 0) parts[position] = partOfFile(path, size, describePiece);
+  }
+  return { result: new Parts<PieceNote>(parts, { schema, skipped }), summaries };
 }
 
-async function divide(
-  session: Session,
-  table: string,
-  summaries: ReadonlyMap<number, Summary>,
-  bounds: readonly number[],
-  skipped: Skipped,
-): Promise<Piece[]> {
-  const parts = bounds.slice(1).map((high, i) => {
-    const low = bounds[i] as number;
-    // Rows keep their target for as long as they have further rounds ahead.
-    const columns = high - low > 1 ? "*" : `* exclude (${TARGET})`;
-    const query = `select ${columns} from ${table} where ${TARGET} >= ${low} and ${TARGET} < ${high}`;
-    return { query, size: summaries.get(i) ?? NO_ROWS };
-  });
-  return (await piecesOf(session, table, parts)).map((piece, i) => ({
-    ...piece,
-    skipped: i === 0 ? skipped : {},
-  }));
+function describePiece(nbytes: number): string {
+  return `one partition of its Table takes ${
+    bytesText(nbytes)
+  } or more (a key has too many rows, or a join ` +
+    "multiplies them; raise the option partitions, or lower blockSize)";
 }

@@ -1,8 +1,8 @@
 /** Makes the inputs of a pass readable for DuckDB. */
 
-import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import type { Pack, Piece as BagPiece, Skipped } from "../../collection/tasks/contract.ts";
+import { pathOfPart } from "../../collection/tasks/parts.ts";
 import { type Batch, chunksIn, fromBytes } from "../../collection/tasks/pieces.ts";
 import type { Destination, Split, StagedFile } from "../../formats/common/format.ts";
 import type { Declared, Field } from "../../formats/common/parquet_columns.ts";
@@ -10,9 +10,9 @@ import { BadRowError } from "../../formats/common/writer.ts";
 import { lostPart, stagedUrl } from "../../formats/write.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { Storage } from "../../storage/storage.ts";
-import type { InputData, InputFormat, Piece, Schema } from "./common/contract.ts";
+import type { InputData, InputFormat, Piece, PieceNote, Schema } from "./common/contract.ts";
 import { emptyQuery } from "./common/sql_text.ts";
-import { queryOfPieces } from "./engine/pieces.ts";
+import { PieceFiles } from "./engine/pieces.ts";
 import { storeRows } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
 import { checkUnchanged, parquetQuery } from "./files/parquet_files.ts";
@@ -37,20 +37,28 @@ export class Inputs {
   query(format: InputFormat, data: InputData): Promise<string> {
     switch (format.kind) {
       case "pieces":
-        for (const { skipped } of data as Piece[]) Object.assign(this.skipped, skipped);
-        return queryOfPieces(this.#session, data as Piece[]);
+        return this.#pieces(data as Piece[]);
       case "files":
         return this.#files(format.schema, data as Pack[]);
       case "bag":
         return this.#bag(format.fields, data as BagPiece[]);
       case "staged":
-        return this.#staged(format.destination, data as StagedFile[]);
+        return this.#staged(format.destination, format.schema, data as StagedFile[]);
     }
   }
 
   /** Throws if a file that DuckDB has read was changed since its listing. */
   async checkFiles(): Promise<void> {
     for (const split of this.#splits) await checkUnchanged(split);
+  }
+
+  /** There must be at least one piece. All have the same columns. */
+  async #pieces(pieces: readonly Piece[]): Promise<string> {
+    const notes = pieces.map(({ note }) => note as PieceNote);
+    for (const { skipped } of notes) Object.assign(this.skipped, skipped);
+    const paths = pieces.flatMap(({ parts }) => parts).filter(({ rows }) => rows > 0)
+      .map((part) => pathOfPart(part, this.#session.newPath()));
+    return (await PieceFiles.of(this.#session, (notes[0] as PieceNote).schema)).read(paths);
   }
 
   async #files(schema: Schema, packs: readonly Pack[]): Promise<string> {
@@ -83,21 +91,15 @@ export class Inputs {
     });
   }
 
-  /** Loads the staged pieces one at a time, because there may be thousands. */
-  async #staged(destination: Destination, parts: readonly StagedFile[]): Promise<string> {
-    const [session, storage] = [this.#session, new Storage(destination.sink.options)];
-    const table = session.newName();
-    for (const [i, url] of parts.map((part) => stagedUrl(destination, part)).entries()) {
-      const [file, copy] = [await storage.stat(url), session.newPath()];
+  async #staged(destination: Destination, schema: Schema, parts: readonly StagedFile[]): Promise<string> {
+    const storage = new Storage(destination.sink.options);
+    const paths: string[] = [];
+    for (const url of parts.map((part) => stagedUrl(destination, part))) {
+      const [file, copy] = [await storage.stat(url), this.#session.newPath()];
       if (file === undefined) throw lostPart(url);
       await writeFile(copy, storage.read(file));
-      const [name = ""] = await session.attach([copy], "read_only");
-      await session.script([
-        `${i === 0 ? `create temp table ${table} as` : `insert into ${table}`} from ${name}.rows`,
-      ]);
-      await session.detach(name);
-      rmSync(copy);
+      paths.push(copy);
     }
-    return `from ${table}`;
+    return (await PieceFiles.of(this.#session, schema)).read(paths);
   }
 }

@@ -1,6 +1,7 @@
 /** Runs the query of a pass on one partition. */
 
 import { bytesText } from "../../internal/units.ts";
+import { compareBy } from "../../protocol/values/serialize.ts";
 import { taskMemory } from "../../runtime/memory/task_memory.ts";
 import type { Pass, PassInput } from "./common/contract.ts";
 import { endPass } from "./ends.ts";
@@ -13,37 +14,26 @@ export function runPass(pass: Pass, input: PassInput): Promise<unknown> {
   return withSession(pass.values, async (session) => {
     const { bytes } = taskMemory.nativeShare();
     taskMemory.reserve(bytes, () => `the DuckDB of a Table needs ${bytesText(bytes)}`);
-    const table = session.newName();
-    let inputs = new Inputs(session, true);
-    let checksum: number;
+    const inputs = new Inputs(session, true);
     try {
-      checksum = await computeRows(session, pass, input, inputs, table);
+      return await attempt(session, pass, input, inputs);
     } catch (error) {
       if (!(error instanceof QueryError && inputs.parsesText)) throw error;
       // The Bag's reader skips a bad row, or names its line. Any other error will come again.
-      checksum = await computeRows(session, pass, input, inputs = new Inputs(session, false), table);
+      return await attempt(session, pass, input, new Inputs(session, false));
     }
-    return await endPass(session, table, pass, input, inputs.skipped, checksum);
   });
 }
 
-/**
- * Stores the result of a pass's query as a temporary table, which DuckDB can spill. Returns the checksum from
- * `withFunctions`.
- */
-async function computeRows(
-  session: Session,
-  { sql, formats, functions }: Pass,
-  { data }: PassInput,
-  inputs: Inputs,
-  table: string,
-): Promise<number> {
+async function attempt(session: Session, pass: Pass, input: PassInput, inputs: Inputs): Promise<unknown> {
   const views: string[] = [];
-  for (const [name, format] of Object.entries(formats)) {
-    views.push(`${name} as not materialized (${await inputs.query(format, data[name] ?? [])})`);
+  for (const [name, format] of Object.entries(pass.formats)) {
+    views.push(`${name} as not materialized (${await inputs.query(format, input.data[name] ?? [])})`);
   }
-  const statement = `create temp table ${table} as with ${views.join(", ")} ${sql}`;
-  return await withFunctions(session, functions, () => session.rows(statement)).finally(() =>
-    inputs.checkFiles()
-  );
+  const query = `with ${views.join(", ")} ${pass.sql}`;
+  const end = () => endPass(session, query, pass, input, inputs.skipped);
+  const [{ result, summaries }, checksum] = await withFunctions(session, pass.functions, end)
+    .finally(() => inputs.checkFiles());
+  if (summaries === undefined) return result;
+  return compareBy(summaries.reduce((total, one) => (total + one.checksum) | 0, checksum), result);
 }

@@ -4,6 +4,7 @@
  * Tables gives that as the reason.
  */
 
+import { Parts } from "../../collection/tasks/parts.ts";
 import type { Analysis, Pass, PassInput, Piece, Query, Size } from "./common/contract.ts";
 import { loadDuckDb } from "./engine/duckdb.ts";
 
@@ -20,6 +21,12 @@ export async function runPass(pass: Pass, input: PassInput): Promise<unknown> {
 }
 
 /** Returns the size of a piece, so that the client need not fetch it. */
-export function sizeOf(_: undefined, { rows, bytes }: Piece): Size {
+export function sizeOf(_: undefined, { parts }: Piece): Size {
+  const { rows, bytes } = parts[0] as Size;
   return { rows, bytes };
+}
+
+/** Returns one part of a piece. */
+export function takePiece(_: undefined, { piece, index }: { piece: Piece; index: number }): Piece {
+  return new Parts(piece.parts.slice(index, index + 1), piece.note);
 }

@@ -1,7 +1,6 @@
 /** Writes the rows of a pass as files. DuckDB encodes Parquet, and the Bag's writers encode text. */
 
-import { createReadStream, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { createReadStream, rmSync, statSync } from "node:fs";
 import type { ColumnValues, Destination, Part, PartFile } from "../../formats/common/format.ts";
 import { folderOf } from "../../formats/hive.ts";
 import { EMPTY_PART, splitUrl } from "../../formats/manifest.ts";
@@ -9,78 +8,73 @@ import { checkOwner } from "../../formats/output_folder.ts";
 import { partName, stageFile, suffixOf, writePart, writeSingleFile } from "../../formats/write.ts";
 import { joinUrl } from "../../storage/storage.ts";
 import type { Schema } from "./common/contract.ts";
-import { identifier, literal, named, replaceInType, RESERVED, select } from "./common/sql_text.ts";
-import { writeDatabase } from "./engine/pieces.ts";
-import { rowsIn } from "./engine/rows.ts";
+import {
+  emptyQuery,
+  identifier,
+  literal,
+  named,
+  replaceInType,
+  RESERVED,
+  select,
+} from "./common/sql_text.ts";
+import { PieceFiles } from "./engine/pieces.ts";
+import { rowsIn, storeQuery } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
 
-/** With `partitionBy`: the column with the number of a row's folder. */
-const FOLDER = `${RESERVED}folder`;
+/** With `partitionBy`: the column with the position of a row. */
+const POSITION = `${RESERVED}position`;
+
+/** A temporary Parquet file. */
+interface Encoded {
+  readonly path: string;
+  readonly rows: number;
+}
 
 /**
- * Writes a temporary table as the part at `index`. For `singleFile`, it only stores the rows for
+ * Writes the rows of a query as the part at `index`. For `singleFile`, it only stages them as a piece for
  * {@linkcode writeAllRows}.
  */
 export async function writeRows(
   session: Session,
-  table: string,
+  query: string,
   destination: Destination,
   index: number,
 ): Promise<Part> {
   await checkOwner(destination);
-  const { sink } = destination;
+  const [{ sink }, schema] = [destination, await session.describe(query)];
   if (sink.options.singleFile) {
-    const local = await writeDatabase(session, `from ${table}`, { rows: 0, bytes: 0 });
-    const file = await upload(destination, local, `rows/${index}`, sink.path);
-    return { files: [file], rows: 0, unseen: [], folderTypes: [] };
+    const piece = await (await PieceFiles.of(session, schema)).write(query);
+    return partOf([await upload(destination, piece, `rows/${index}`, sink.path)], 0);
   }
-  const [schema, rows] = [await session.describe(table), await countOf(session, table)];
-  if (rows === 0) {
-    // NDJSON has no columns apart from its rows.
-    const isWanted = index === 0 && sink.format !== "ndjson";
-    const empty = isWanted ? await writeEmptyPart(session, table, destination) : undefined;
-    return { files: [], empty, rows, unseen: [], folderTypes: [] };
-  }
-  if (sink.format !== "parquet") {
-    return await writePart(withColumns(destination, schema), index, textRows(session, table, destination));
-  }
-  const folderTypes = new Map<string, keyof ColumnValues>();
-  const files: PartFile[] = [];
-  const locals = await encodeParquet(session, table, schema, sink.options.partitionBy, folderTypes);
-  for (const [folder, own] of Map.groupBy(locals, ([folder]) => folder)) {
-    for (const [round, [, local]] of own.entries()) {
-      const path = folder + partName(sink, index, round);
-      files.push(await upload(destination, local, path, joinUrl(sink.path, path)));
-    }
-  }
-  return { files, rows, unseen: [], folderTypes: [...folderTypes] };
+  const part = sink.format === "parquet"
+    ? await writeParquet(session, query, schema, destination, index)
+    : await writePart(withColumns(destination, schema), index, await textRows(session, query, destination));
+  // NDJSON has no columns apart from its rows.
+  if (part.rows > 0 || index > 0 || sink.format === "ndjson") return part;
+  return { ...part, empty: await writeEmptyPart(session, schema, destination) };
 }
 
-/** Writes a temporary table as the one file of an output, even if it has no rows. */
-export async function writeAllRows(session: Session, table: string, destination: Destination): Promise<Part> {
-  const [{ sink }, schema] = [destination, await session.describe(table)];
+/** Writes the rows of a query as the one file of an output, even if there are none. */
+export async function writeAllRows(session: Session, query: string, destination: Destination): Promise<Part> {
+  const [{ sink }, schema] = [destination, await session.describe(query)];
   const [, name] = splitUrl(sink.path);
   if (sink.format !== "parquet") {
-    return await writeSingleFile(
-      withColumns(destination, schema),
-      name,
-      textRows(session, table, destination),
-    );
+    const rows = await textRows(session, query, destination);
+    return await writeSingleFile(withColumns(destination, schema), name, rows);
   }
-  const [[, local = ""] = []] = await encodeParquet(session, table, schema);
-  const file = await upload(destination, local, name, sink.path);
-  return { files: [file], rows: await countOf(session, table), unseen: [], folderTypes: [] };
+  const { path, rows } = await encodeParquet(session, query, schema);
+  return partOf([await upload(destination, path, name, sink.path)], rows);
 }
 
 async function writeEmptyPart(
   session: Session,
-  table: string,
+  schema: Schema,
   destination: Destination,
 ): Promise<PartFile | undefined> {
   const { sink } = destination;
   const path = joinUrl(sink.path, EMPTY_PART + suffixOf(sink));
   const file = { ...sink, path, options: { ...sink.options, partitionBy: undefined } };
-  return (await writeAllRows(session, table, { ...destination, sink: file })).files[0];
+  return (await writeAllRows(session, emptyQuery(schema), { ...destination, sink: file })).files[0];
 }
 
 /** Gives a CSV file its header, also if it has no rows, and keeps the order of names such as "2024". */
@@ -93,59 +87,108 @@ function withColumns(destination: Destination, schema: Schema): Destination {
   };
 }
 
-function textRows(session: Session, table: string, { sink }: Destination): AsyncIterable<unknown[]> {
+async function textRows(
+  session: Session,
+  query: string,
+  { sink }: Destination,
+): Promise<AsyncIterable<unknown[]>> {
+  const table = await storeQuery(session, query);
   return rowsIn(session, table, (name) => sink.options.partitionBy?.includes(name) ? "values" : "text");
 }
 
-/**
- * Writes temporary Parquet files. Returns the folder of each in the output, such as `year=2024/`, and its
- * path.
- */
-async function encodeParquet(
+async function writeParquet(
   session: Session,
-  table: string,
+  query: string,
   schema: Schema,
-  partitionBy: readonly string[] = [],
-  folderTypes = new Map<string, keyof ColumnValues>(),
-): Promise<[folder: string, path: string][]> {
+  destination: Destination,
+  index: number,
+): Promise<Part> {
+  const { sink } = destination;
+  const { partitionBy = [] } = sink.options;
+  const columns = schema.filter(({ name }) => !partitionBy.includes(name));
+  const folderTypes = new Map<string, keyof ColumnValues>();
+  const folders = partitionBy.length === 0
+    ? [["", query]]
+    : byFolder(session, query, partitionBy, folderTypes);
+  const files: PartFile[] = [];
+  const rounds = new Map<string, number>();
+  let total = 0;
+  for await (const [folder = "", own = ""] of folders) {
+    const { path: local, rows } = await encodeParquet(session, own, columns);
+    if (rows === 0) continue;
+    const round = rounds.get(folder) ?? 0;
+    const path = folder + partName(sink, index, round);
+    files.push(await upload(destination, local, path, joinUrl(sink.path, path)));
+    rounds.set(folder, round + 1);
+    total += rows;
+  }
+  return { ...partOf(files, total), folderTypes: [...folderTypes] };
+}
+
+/**
+ * Yields each folder of the output, such as `year=2024/`, with the query for its rows. DuckDB's `PARTITION_BY`
+ * would lose their order when memory is short.
+ */
+async function* byFolder(
+  session: Session,
+  query: string,
+  partitionBy: readonly string[],
+  folderTypes: Map<string, keyof ColumnValues>,
+): AsyncGenerator<[folder: string, query: string]> {
+  const keys = [...new Set(partitionBy)].map(identifier).join(", ");
+  const table = await storeQuery(
+    session,
+    `select * replace (row_number() over () as ${POSITION})
+      from (select *, row_number() over () as ${POSITION} from (${query}) order by ${keys}, ${POSITION})`,
+  );
+  const ranges = await storeQuery(
+    session,
+    `select ${keys}, [min(${POSITION}), max(${POSITION})] as ${POSITION} from ${table} group by ${keys}`,
+  );
+  // All are read first, because another statement would end their stream.
+  for (const row of (await Array.fromAsync(rowsIn(session, ranges))).flat()) {
+    const names = partitionBy.map((name) => {
+      const [folder, type] = folderOf(name, row[name]);
+      if (type !== undefined) folderTypes.set(name, type);
+      return `${folder}/`;
+    });
+    const [first, last] = row[POSITION] as bigint[];
+    yield [names.join(""), `from ${table} where ${POSITION} between ${first} and ${last}`];
+  }
+}
+
+/** Writes some columns of a query as a temporary Parquet file. */
+async function encodeParquet(session: Session, query: string, columns: Schema): Promise<Encoded> {
   // DuckDB would write these as doubles. A sum of integers is one.
-  const items = schema.filter(({ name }) => !partitionBy.includes(name))
-    .map(({ name, type }) =>
-      named(`${identifier(name)}::${replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)")}`, name)
-    );
+  const items = columns.map(({ name, type }) =>
+    named(`${identifier(name)}::${replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)")}`, name)
+  );
   const path = session.newPath();
-  if (partitionBy.length === 0) {
-    await session.script([`copy (${select(items)} from ${table}) to ${literal(path)} (format parquet)`]);
-    return [["", path]];
-  }
-  const [folders, keys] = [session.newName(), [...new Set(partitionBy)].map(identifier)];
-  const matches = keys.map((key) => `${table}.${key} is not distinct from ${folders}.${key}`).join(" and ");
-  await session.script([
-    `create temp table ${folders} as select *, (row_number() over ())::integer as ${FOLDER}
-      from (select distinct ${keys.join(", ")} from ${table})`,
-    `copy (${select([...items, FOLDER])} from ${table} join ${folders} on ${matches} order by ${table}.rowid)
-      to ${literal(path)} (format parquet, partition_by (${FOLDER}))`,
-  ]);
-  const files: [string, string][] = [];
-  for await (const rows of rowsIn(session, folders)) {
-    for (const row of rows) {
-      const names = partitionBy.map((name) => {
-        const [folder, type] = folderOf(name, row[name]);
-        if (type !== undefined) folderTypes.set(name, type);
-        return `${folder}/`;
-      });
-      const local = join(path, `${FOLDER}=${row[FOLDER]}`);
-      for (const file of readdirSync(local).sort()) files.push([names.join(""), join(local, file)]);
-    }
-  }
-  return files;
+  const [[rows] = []] = await session.rows(
+    `copy (${select(items)} from (${query})) to ${literal(path)} (format parquet)`,
+  );
+  return { path, rows: Number(rows) };
 }
 
-/** @param like The file that it will replace. */
-function upload(destination: Destination, local: string, path: string, like: string): Promise<PartFile> {
-  return stageFile(destination, path, createReadStream(local), { like, size: statSync(local).size });
+/**
+ * Moves a temporary file to the staging folder.
+ *
+ * @param like The file that it will replace.
+ */
+async function upload(
+  destination: Destination,
+  local: string,
+  path: string,
+  like: string,
+): Promise<PartFile> {
+  const file = await stageFile(destination, path, createReadStream(local), {
+    like,
+    size: statSync(local).size,
+  });
+  rmSync(local);
+  return file;
 }
 
-async function countOf(session: Session, table: string): Promise<number> {
-  return Number((await session.rows(`select count(*) from ${table}`))[0]?.[0]);
+function partOf(files: PartFile[], rows: number): Part {
+  return { files, rows, unseen: [], folderTypes: [] };
 }

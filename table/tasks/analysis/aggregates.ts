@@ -4,7 +4,7 @@
  */
 
 import type { Assignment, Schema, Work } from "../common/contract.ts";
-import { folded, named, namesOf, RESERVED, select } from "../common/sql_text.ts";
+import { applied, emptyQuery, folded, named, namesOf, select, STATE } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { type Checked, checkNames, columnsNamed, describe, keysOf, plainNames } from "./checked.ts";
 import { mentionsOf, print, reference, Refusal, rewritten, type Tree } from "./formulas.ts";
@@ -23,6 +23,12 @@ const SPLITTABLE: ReadonlySet<string> = new Set([
 ]);
 
 type Split = NonNullable<(Work & { kind: "groups" })["split"]>;
+
+/** The SQL of an aggregate within each partition, and of the one that combines those results. */
+interface Halves {
+  readonly partial: string;
+  readonly total: string;
+}
 
 /** Checks the aggregation of `columns` for each value of the columns `by`. */
 export async function checkAggregate(
@@ -63,7 +69,7 @@ async function splitOf(
   result: Schema,
 ): Promise<Split | undefined> {
   const calls: Tree[] = [];
-  const stateOf = (index: number) => `${RESERVED}state_${index}`;
+  const stateOf = (index: number) => STATE + index;
   const outer: Pick<Item, "name" | "sql">[] = [];
   for (const item of items) {
     const before = calls.length;
@@ -73,15 +79,14 @@ async function splitOf(
     );
     outer.push(calls.length === before ? item : { name: item.name, sql: await print(session, tree) });
   }
-  const states: string[] = [];
-  for (const [i, call] of calls.entries()) {
-    states.push(named(await print(session, { ...call, export_state: true }), stateOf(i)));
-  }
-  const totals = calls.map((_, i) => named(`finalize(combine_aggr(${stateOf(i)}))`, stateOf(i)));
-  const [partial = "", combine = ""] = [states, totals].map((list) =>
-    `${select([...namesOf(keys), ...list])} ${groupBy(keys)}`
-  );
   try {
+    const halves: Halves[] = [];
+    for (const [i, call] of calls.entries()) halves.push(await halvesOf(session, call, input, stateOf(i)));
+    const [partial = "", combine = ""] = (["partial", "total"] as const).map((half) =>
+      `${select([...namesOf(keys), ...halves.map((one, i) => named(one[half], stateOf(i)))])} ${
+        groupBy(keys)
+      }`
+    );
     const schema = await describeByRow(session, await describe(session, input, partial, combine), outer);
     if (JSON.stringify(schema) !== JSON.stringify(result)) return undefined;
     return { partial, final: [combine, select(listOf(outer))] };
@@ -89,6 +94,25 @@ async function splitOf(
     if (error instanceof QueryError || error instanceof Refusal) return undefined;
     throw error;
   }
+}
+
+/**
+ * Splits one aggregate. SQL has no name for the type of a state, so it moves in the column `column` as the
+ * plain value that it consists of, and gets its type back from a query that is not run.
+ */
+async function halvesOf(session: Session, call: Tree, input: Schema, column: string): Promise<Halves> {
+  const name = folded(call.function_name ?? "");
+  // Their state is their result, and DuckDB lacks its casts for several types.
+  if ((name === "min" || name === "max") && call.arguments?.length === 1) {
+    return { partial: await print(session, call), total: `${name}(${column})` };
+  }
+  const state = await print(session, { ...call, export_state: true });
+  const like = applied(emptyQuery(input), select([state]));
+  const [plain] = await session.typesOfQuery(like);
+  return {
+    partial: `${state}::${plain}`,
+    total: `finalize(combine_aggr(cast_to_type(${column}, (${like}))))`,
+  };
 }
 
 function isSplittable(

@@ -6,7 +6,7 @@
  */
 
 import type { Clause, Schema, Step } from "./contract.ts";
-import { columnOf, folded, namesOf, RESERVED, typeHas } from "./sql_text.ts";
+import { columnOf, folded, namesOf, RESERVED, STATE } from "./sql_text.ts";
 
 /** The SQL function that adds a hash to the checksum of the running task, and returns true. */
 export const ADD_TO_CHECKSUM = { name: `${RESERVED}add_to_checksum`, id: -1 } as const;
@@ -23,9 +23,7 @@ export function approximateInAll(inputs: readonly Compared[]): string[] {
 
 /** Returns an expression for an unsigned 32-bit hash of a row. */
 export function rowHash(schema: Schema, approximate: readonly string[]): string {
-  const exact = schema.filter(({ name, type }) =>
-    !approximate.includes(folded(name)) && !typeHas(type, /\bAGGREGATE_STATE\b/)
-  );
+  const exact = schema.filter(({ name }) => !approximate.includes(folded(name)) && !name.startsWith(STATE));
   return `(hash(${["0", ...namesOf(exact)].join(", ")}) >> 32)::uinteger`;
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Hidden, Pack, Piece as BagPiece, Skipped } from "../../../collection/tasks/contract.ts";
+import type { Parts } from "../../../collection/tasks/parts.ts";
 import type { Destination, StagedFile } from "../../../formats/common/format.ts";
 import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
 
@@ -133,12 +134,12 @@ export interface Size {
   readonly bytes: number;
 }
 
-/**
- * Rows between two tasks, as a database file with one table. Parquet would change some types, such as that of
- * a sum of integers.
- */
-export interface Piece extends Size {
-  readonly file: Uint8Array;
+/** Rows between two tasks. Each part that has rows is a Parquet file; see `engine/pieces.ts`. */
+export type Piece = Parts<PieceNote>;
+
+/** What the parts of a {@linkcode Piece} share. */
+export interface PieceNote {
+  readonly schema: Schema;
   /** Counts that travel with the rows, so that they reach the client although tasks may run twice. */
   readonly skipped: Skipped;
 }
@@ -148,7 +149,7 @@ export type InputFormat =
   | { readonly kind: "pieces" }
   | { readonly kind: "files"; readonly schema: Schema }
   | { readonly kind: "bag"; readonly fields: readonly Field<Declared>[] }
-  | { readonly kind: "staged"; readonly destination: Destination };
+  | { readonly kind: "staged"; readonly destination: Destination; readonly schema: Schema };
 
 /** One partition of an input: its pieces, its packs, the pieces of a Bag, or staged pieces. */
 export type InputData = readonly (Piece | Pack | BagPiece | StagedFile)[];
@@ -157,7 +158,7 @@ export type InputData = readonly (Piece | Pack | BagPiece | StagedFile)[];
 export type End =
   | { readonly kind: "rows" } // an Output of an array
   | { readonly kind: "piece" | "bag" } // a Piece; a piece of a Bag
-  /** A Piece for each range between `bounds`, by the column `TARGET`. */
+  /** A Piece with a part for each range between `bounds`, by the column `TARGET`. */
   | { readonly kind: "divide" }
   /** An Output of a Part. For a single file, it only stores the rows, which `merge` then writes. */
   | { readonly kind: "write"; readonly destination: Destination }
@@ -180,6 +181,6 @@ export interface PassInput {
   readonly data: Readonly<Record<string, InputData>>;
   /** Position of the partition in its Table. */
   readonly index: number;
-  /** For the end `divide`: piece `i` gets the targets from `bounds[i]` up to `bounds[i + 1]`. */
+  /** For the end `divide`: part `i` gets the targets from `bounds[i]` up to `bounds[i + 1]`. */
   readonly bounds?: readonly number[];
 }

@@ -10,6 +10,9 @@ export const RESERVED = "__dask_";
 /** In a shuffle: the column with the number of the partition that a row goes to. */
 export const TARGET = `${RESERVED}target`;
 
+/** Begins the names of the columns that have the states of aggregates. */
+export const STATE = `${RESERVED}state_`;
+
 /** The names of the two sides of a join. */
 export const SIDES = [`${RESERVED}left`, `${RESERVED}right`] as const;
 

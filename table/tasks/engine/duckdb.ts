@@ -88,12 +88,14 @@ export interface Chunk {
 
 /** One column of a {@linkcode Chunk}. */
 export interface Vector {
+  /** For a `VARIANT`: the struct in which DuckDB holds it. */
+  readonly structVec?: Vector;
   getItem(index: number): unknown;
   setItem(index: number, value: unknown): void;
   flush(): void;
 }
 
-/** A type. Those of lists, maps and structs have the types of their parts. */
+/** A type. Those of lists, maps, structs and unions have the types of their parts. */
 export interface Type {
   readonly typeId: number;
   readonly alias?: string;
@@ -101,6 +103,8 @@ export interface Type {
   readonly valueType: Type;
   readonly entryNames: readonly string[];
   readonly entryTypes: readonly Type[];
+  readonly memberTags: readonly string[];
+  readonly memberTypes: readonly Type[];
 }
 
 /** A function that SQL can call. */

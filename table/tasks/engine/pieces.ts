@@ -1,18 +1,20 @@
-/** Writes and reads pieces: the form in which the rows of a Table wait between tasks. */
+/** Writes and reads pieces: the Parquet files in which the rows of a Table wait between tasks. */
 
-import { sum } from "../../../internal/sum.ts";
-import { bytesText } from "../../../internal/units.ts";
-import { taskMemory } from "../../../runtime/memory/task_memory.ts";
+import { mkdirSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { assert } from "../../../internal/assert.ts";
 import { rowHash } from "../common/comparison.ts";
-import type { Piece, Size } from "../common/contract.ts";
-import { identifier } from "../common/sql_text.ts";
+import type { Schema, Size } from "../common/contract.ts";
+import { emptyQuery, identifier, literal, named, RESERVED, select, typeHas } from "../common/sql_text.ts";
 import type { Session } from "./session.ts";
+import { type Codec, codecOf } from "./stored_types.ts";
+import { defineVariantFunctions } from "./variants.ts";
 
-/**
- * A file has at least a block for each column, so small pieces get small blocks. Large ones compress better.
- */
-const BLOCK_BYTES = { small: 16 * 1024, large: 256 * 1024 };
-const SMALL_PIECE_BYTES = 4 * 1024 * 1024;
+/** A piece is read once and whole, so it gets only the encodings that cost less than they save. */
+const FORMAT = "format parquet, compression zstd, compression_level 1, write_bloom_filter false, " +
+  "dictionary_size_limit 1000, row_group_size_bytes '8MiB'";
+/** The column with the number of a row's piece. It is not stored. */
+const PIECE = `${RESERVED}piece`;
 /** About what a value takes besides its text, and what an item of a list or map takes. */
 const VALUE_BYTES = 8;
 
@@ -22,25 +24,122 @@ export interface Summary extends Size {
   readonly checksum: number;
 }
 
+/** The summary of no rows. */
+export const NO_ROWS: Summary = { rows: 0, bytes: 0, checksum: 0 };
+
+/** Writes and reads the pieces that have certain columns. */
+export class PieceFiles {
+  readonly schema: Schema;
+  readonly #session: Session;
+  readonly #codecs: readonly Codec[];
+
+  private constructor(session: Session, schema: Schema, codecs: readonly Codec[]) {
+    this.#session = session;
+    this.schema = schema;
+    this.#codecs = codecs;
+  }
+
+  static async of(session: Session, schema: Schema): Promise<PieceFiles> {
+    if (schema.some(({ type }) => typeHas(type, /\bVARIANT\b/))) await defineVariantFunctions(session);
+    const types = await session.typesOf(schema.map(({ type }) => type));
+    return new PieceFiles(session, schema, types.map((type) => codecOf(session.duckdb, type)));
+  }
+
+  /** Writes the rows of a query as one piece, in their order. Returns its path. */
+  async write(query: string): Promise<string> {
+    const path = this.#session.newPath();
+    await this.#session.rows(
+      `copy (${select(this.#stored())} from (${query})) to ${literal(path)} (${FORMAT})`,
+    );
+    return path;
+  }
+
+  /**
+   * Divides the rows of a query into pieces, in which they have no order. Returns the paths of those that have
+   * rows, by their numbers.
+   *
+   * @param position An expression for the number of a row's piece.
+   */
+  async divide(query: string, position: string): Promise<Map<number, string>> {
+    const folder = this.#session.newPath();
+    mkdirSync(folder);
+    await this.#session.rows(
+      `copy (${select([...this.#stored(), named(position, PIECE)])} from (${query}))
+        to ${literal(folder)} (${FORMAT}, partition_by (${PIECE}))`,
+    );
+    return new Map(
+      readdirSync(folder).map((name) => {
+        const [file = "", other] = readdirSync(join(folder, name));
+        assert(other === undefined, "DuckDB has written a piece as several files");
+        return [Number(name.slice(`${PIECE}=`.length)), join(folder, name, file)];
+      }),
+    );
+  }
+
+  /** Returns the query for the rows of some pieces, in their order. */
+  read(paths: readonly string[]): string {
+    return paths.length === 0 ? emptyQuery(this.schema) : this.#reading(paths, []);
+  }
+
+  /**
+   * Returns the summary of each piece. It reads them, because the size of a file hides that of repeated values.
+   *
+   * @param approximate The folded names of the columns that the checksums leave out.
+   */
+  async summarize(paths: readonly string[], approximate: readonly string[]): Promise<Summary[]> {
+    if (paths.length === 0) return [];
+    const rows = this.#reading(paths, [named("file_index", PIECE)]);
+    const summaries = await summarize(this.#session, rows, this.schema, approximate, PIECE);
+    return paths.map((path, i) => {
+      const summary = summaries.get(i) ?? NO_ROWS;
+      // The estimate misses what is nested deeply.
+      return summary.rows === 0
+        ? summary
+        : { ...summary, bytes: Math.max(summary.bytes, statSync(path).size) };
+    });
+  }
+
+  /** Columns are stored by position, because DuckDB's reader gives some names a meaning. */
+  #stored(): string[] {
+    return this.schema.map(({ name }, i) => `${this.#codecs[i]?.store(identifier(name))} as c${i}`);
+  }
+
+  #reading(paths: readonly string[], more: readonly string[]): string {
+    const items = this.schema.map(({ name, type }, i) => {
+      // A function of a constant null would have no type.
+      const like = `case when piece.c${i} is null then null::${type} end`;
+      return named((this.#codecs[i] as Codec).restore(`piece.c${i}`, like), name);
+    });
+    const files = paths.map((path) => literal(withoutGlob(path))).join(", ");
+    return `${select([...items, ...more])}
+      from read_parquet([${files}], hive_partitioning = false) as piece`;
+  }
+}
+
+/** The worker's local directory may have characters that DuckDB would take for a glob. */
+function withoutGlob(path: string): string {
+  return path.replace(/[*?[]/g, "[$&]");
+}
+
 /**
- * Returns the summary of the rows of a table for each value of `group`, an expression that gives an integer.
+ * Returns the summary of the rows of a query for each value of `group`, an expression that gives an integer.
  *
  * @param approximate The folded names of the columns that the checksums leave out.
  */
 export async function summarize(
   session: Session,
-  table: string,
-  group: string,
+  query: string,
+  schema: Schema,
   approximate: readonly string[],
+  group = "0",
 ): Promise<Map<number, Summary>> {
-  const columns = await session.describe(table);
-  const lengths = columns.flatMap(({ name, type }) => {
+  const lengths = schema.flatMap(({ name, type }) => {
     const length = lengthOf(identifier(name), type);
     return length === undefined ? [] : [`coalesce(sum(${length}), 0)`];
   });
   const rows = await session.rows(
-    `select ${group}, count(*), ${[`count(*) * ${columns.length * VALUE_BYTES}`, ...lengths].join(" + ")},
-      sum(${rowHash(columns, approximate)}) from ${table} group by all`,
+    `select ${group}, count(*), ${[`count(*) * ${schema.length * VALUE_BYTES}`, ...lengths].join(" + ")},
+      sum(${rowHash(schema, approximate)}) from (${query}) group by all`,
   );
   return new Map(rows.map(([key, count, bytes, hashes]) => [Number(key), {
     rows: Number(count),
@@ -53,55 +152,4 @@ function lengthOf(name: string, type: string): string | undefined {
   if (type === "VARCHAR" || type === "JSON") return `strlen(${name})`;
   if (type === "BLOB") return `octet_length(${name})`;
   return type.endsWith("]") ? `len(${name}) * ${VALUE_BYTES}` : undefined;
-}
-
-/** Writes the rows of a query as a database file, and returns its path. */
-export async function writeDatabase(session: Session, query: string, { bytes }: Size): Promise<string> {
-  const path = session.newPath();
-  const blockSize = bytes < SMALL_PIECE_BYTES ? BLOCK_BYTES.small : BLOCK_BYTES.large;
-  const options = `storage_version 'latest', recovery_mode 'no_wal_writes', block_size ${blockSize}`;
-  const [name = ""] = await session.attach([path], options);
-  await session.script([`create table ${name}.rows as ${query}`]);
-  await session.detach(name);
-  return path;
-}
-
-/** Returns some rows of a temporary table as pieces. It drops the table before it reads them into memory. */
-export async function piecesOf(
-  session: Session,
-  table: string,
-  parts: readonly { readonly query: string; readonly size: Size }[],
-): Promise<Omit<Piece, "skipped">[]> {
-  const written: { path: string; size: Size }[] = [];
-  for (const { query, size } of parts) {
-    written.push({ path: await writeDatabase(session, query, size), size });
-  }
-  await session.script([`drop table ${table}`]);
-  const total = sum(written, ({ path }) => Deno.statSync(path).size);
-  taskMemory.reserve(total, () => describePieces(total));
-  return written.map(({ path, size: { rows, bytes } }) => {
-    const file = Deno.readFileSync(path);
-    // The estimate misses what is nested deeply. A small file is mostly padding.
-    return { file, rows, bytes: file.length < SMALL_PIECE_BYTES ? bytes : Math.max(bytes, file.length) };
-  });
-}
-
-/** Returns a query for the rows of some pieces, in their order. There must be at least one. */
-export async function queryOfPieces(session: Session, pieces: readonly Piece[]): Promise<string> {
-  const filled = sum(pieces, ({ rows }) => rows) > 0
-    ? pieces.filter(({ rows }) => rows > 0)
-    : pieces.slice(0, 1);
-  const paths = filled.map(({ file }) => {
-    const path = session.newPath();
-    Deno.writeFileSync(path, file);
-    return path;
-  });
-  return (await session.attach(paths, "read_only")).map((name) => `from ${name}.rows`).join(" union all ");
-}
-
-function describePieces(nbytes: number): string {
-  return `one partition of its Table takes ${
-    bytesText(nbytes)
-  } (a key has too many rows, or a join multiplies ` +
-    "them; raise the option partitions, or lower blockSize)";
 }

@@ -54,6 +54,16 @@ export async function storeRows(
 const PLACEHOLDER: Field<Declared> = { name: `${RESERVED}row`, type: { kind: "boolean", isNullable: true } };
 
 /**
+ * Stores the rows of a query in a temporary table, which DuckDB can spill, and returns its name. JavaScript
+ * can't take them from the query itself, because the binding ends a stream silently at an error.
+ */
+export async function storeQuery(session: Session, query: string): Promise<string> {
+  const table = session.newName();
+  await session.rows(`create temp table ${table} as ${query}`);
+  return table;
+}
+
+/**
  * Yields the rows of a temporary table, in batches.
  *
  * @param formOf Returns the form of a column.

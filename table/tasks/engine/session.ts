@@ -14,6 +14,7 @@ import { makeWorkFolder, removeStaleDirectories } from "../../../worker/memory/s
 import type { Schema, Values } from "../common/contract.ts";
 import { literal, RESERVED } from "../common/sql_text.ts";
 import {
+  type Chunk,
   type Connection,
   type DuckDb,
   type Instance,
@@ -21,7 +22,9 @@ import {
   loadDuckDb,
   missingPermission,
   type Result,
+  type ScalarFunction,
   type Type,
+  type Vector,
 } from "./duckdb.ts";
 import { parameterOf } from "./to_duckdb.ts";
 
@@ -39,8 +42,6 @@ export const SETTINGS: Readonly<Record<string, string>> = {
   // Temporary files are read once, and a cache would hide a change of the user's.
   enable_external_file_cache: "false",
   fsync_mode: "none", // it writes only temporary files
-  // For the text in pieces. DuckDB's own choice takes several times as long for long strings, and saves less.
-  force_compression: "zstd",
   // The worker measures the memory of its process, so freed memory must return to the system.
   allocator_flush_threshold: "16MiB",
   allocator_bulk_deallocation_flush_threshold: "16MiB",
@@ -58,6 +59,8 @@ export class QueryError extends DistributedError {
 
 /** The database that the thread's next task can use. Opening one takes about 20 ms. */
 let idle: Instance | undefined;
+/** The names of the functions that each database has. */
+const defined = new WeakMap<Instance, Set<string>>();
 /** Settles when the tasks that came before have ended. */
 let turn: Promise<unknown> = Promise.resolve();
 
@@ -93,7 +96,6 @@ async function runSession<T>(
     const spill = join(folder.path, "spill");
     await session.script([`set global temp_directory = ${literal(spill)}`, ...isNew ? IN_UTC : []]);
     const result = await use(session);
-    await session.detachAll();
     // Once it has spilled, a database can't change its temporary folder.
     if (!existsSync(spill)) idle = instance;
     return result;
@@ -128,6 +130,11 @@ function scratchDirectory(ofWorker: string | undefined): string {
   return systemDirectory;
 }
 
+/** A closure that a method made would keep its session for as long as the database lives. */
+function withoutInfo(compute: (input: Chunk, output: Vector) => void): ScalarFunction["mainFunction"] {
+  return (_, input, output) => compute(input, output);
+}
+
 interface Parts {
   readonly duckdb: DuckDb;
   readonly instance: Instance;
@@ -140,17 +147,16 @@ interface Parts {
 /** One task's use of DuckDB. Its methods throw a {@linkcode QueryError}, or the reason of a cancellation. */
 export class Session {
   readonly duckdb: DuckDb;
-  readonly instance: Instance;
   readonly connection: Connection;
+  readonly #instance: Instance;
   readonly #folder: string;
   readonly #values: Values;
   readonly #signal: AbortSignal;
-  readonly #attached = new Set<string>();
   #names = 0;
 
   constructor({ duckdb, instance, connection, folder, values, signal }: Parts) {
     this.duckdb = duckdb;
-    this.instance = instance;
+    this.#instance = instance;
     this.connection = connection;
     this.#folder = folder;
     this.#values = values;
@@ -190,27 +196,39 @@ export class Session {
   /** Returns the binding's form of some SQL types. */
   async typesOf(types: readonly string[]): Promise<Type[]> {
     if (types.length === 0) return [];
-    using result = await this.#run(`select ${types.map((type) => `null::${type}`).join(", ")} limit 0`);
+    return await this.typesOfQuery(`select ${types.map((type) => `null::${type}`).join(", ")}`);
+  }
+
+  /** Returns the binding's form of the types of a query's columns. */
+  async typesOfQuery(query: string): Promise<Type[]> {
+    using result = await this.#run(`${query} limit 0`);
     return result.columnTypes();
   }
 
-  /** Opens database files until the session ends, and returns their names. */
-  async attach(paths: readonly string[], options: string): Promise<string[]> {
-    const names = paths.map(() => this.newName());
-    await this.script(paths.map((path, i) => `attach ${literal(path)} as ${names[i]} (${options})`));
-    for (const name of names) this.#attached.add(name);
-    return names;
-  }
-
-  /** Closes a database file, which is then complete. */
-  async detach(name: string): Promise<void> {
-    this.#attached.delete(name);
-    await this.script([`detach ${name}`]);
-  }
-
-  async detachAll(): Promise<void> {
-    await this.script(Array.from(this.#attached, (name) => `detach ${name}`));
-    this.#attached.clear();
+  /**
+   * Lets SQL call a function with these and any further arguments, also with nulls. A function can't be removed
+   * from a database, so it outlives the session, and the first definition of a name counts.
+   */
+  async define(
+    name: string,
+    parameters: readonly string[],
+    result: string,
+    compute: (input: Chunk, output: Vector) => void,
+  ): Promise<void> {
+    const names = defined.get(this.#instance) ?? new Set<string>();
+    if (names.has(name)) return;
+    const [returnType, ...parameterTypes] = await this.typesOf([result, ...parameters]);
+    using definition = this.duckdb.DuckDBScalarFunction.create({
+      name,
+      returnType: returnType as Type,
+      parameterTypes,
+      varArgsType: this.duckdb.ANY,
+      specialHandling: true,
+      volatile: true, // so that it is called once for each row
+      mainFunction: withoutInfo(compute),
+    });
+    this.connection.registerScalarFunction(definition);
+    defined.set(this.#instance, names.add(name));
   }
 
   #run(sql: string): Promise<Result> {

@@ -13,7 +13,7 @@ import { wrongArgument } from "../../../internal/errors.ts";
 import { ADD_TO_CHECKSUM } from "../common/comparison.ts";
 import type { Call, Derived } from "../common/contract.ts";
 import { RESERVED } from "../common/sql_text.ts";
-import type { Chunk, Instance, Type, Vector } from "./duckdb.ts";
+import type { Chunk, Vector } from "./duckdb.ts";
 import type { Session } from "./session.ts";
 import { toDuckDb } from "./to_duckdb.ts";
 import { toJavaScript } from "./to_javascript.ts";
@@ -23,8 +23,6 @@ type Batched = (input: Chunk, output: Vector) => void;
 
 /** The functions of the running task, by id. */
 const active = new Map<unknown, Batched>();
-/** The names of the functions that each database has. */
-const registered = new WeakMap<Instance, Set<string>>();
 
 /** Returns the SQL of a call. */
 export function callText({ id, column: { type } }: Call, inputs: readonly string[]): string {
@@ -33,19 +31,19 @@ export function callText({ id, column: { type } }: Call, inputs: readonly string
 
 /**
  * Calls `run` while SQL can call `functions`. If one of them throws, so does this, with the same error.
- * Returns the sum of the hashes that SQL has passed to `ADD_TO_CHECKSUM`.
+ * Returns the result of `run`, and the sum of the hashes that SQL has passed to `ADD_TO_CHECKSUM`.
  */
-export async function withFunctions(
+export async function withFunctions<T>(
   session: Session,
   functions: readonly Derived[],
-  run: () => Promise<unknown>,
-): Promise<number> {
+  run: () => Promise<T>,
+): Promise<[result: T, checksum: number]> {
   // DuckDB calls back outside of the task, where `currentTask()` would not find it.
   const inTask = AsyncLocalStorage.snapshot();
   let failure: { readonly error: unknown } | undefined;
   let checksum = 0;
   try {
-    if (functions.length > 0) await register(session, ADD_TO_CHECKSUM.name, "BOOLEAN");
+    if (functions.length > 0) await session.define(ADD_TO_CHECKSUM.name, ["INTEGER"], "BOOLEAN", dispatch);
     active.set(ADD_TO_CHECKSUM.id, (input, output) => {
       const hashes = input.getColumnVector(1);
       for (let row = 0, { rowCount } = input; row < rowCount; row++) { // hot: per row
@@ -55,7 +53,7 @@ export async function withFunctions(
       output.flush();
     });
     for (const derived of functions) {
-      await register(session, nameFor(derived.column.type), derived.column.type);
+      await session.define(nameFor(derived.column.type), ["INTEGER"], derived.column.type, dispatch);
       const call = await batched(session, derived);
       active.set(derived.id, (input, output) => {
         try {
@@ -66,8 +64,7 @@ export async function withFunctions(
         }
       });
     }
-    await run();
-    return checksum;
+    return [await run(), checksum];
   } catch (error) {
     throw failure === undefined ? error : failure.error;
   } finally {
@@ -75,24 +72,7 @@ export async function withFunctions(
   }
 }
 
-async function register(session: Session, name: string, type: string): Promise<void> {
-  const { duckdb, instance, connection } = session;
-  const names = registered.get(instance) ?? new Set<string>();
-  if (names.has(name)) return;
-  using definition = duckdb.DuckDBScalarFunction.create({
-    name,
-    returnType: (await session.typesOf([type]))[0] as Type,
-    parameterTypes: [duckdb.INTEGER],
-    varArgsType: duckdb.ANY,
-    specialHandling: true,
-    volatile: true, // so that it is called once for each row
-    mainFunction: dispatch,
-  });
-  connection.registerScalarFunction(definition);
-  registered.set(instance, names.add(name));
-}
-
-function dispatch(_: unknown, input: Chunk, output: Vector): void {
+function dispatch(input: Chunk, output: Vector): void {
   if (input.rowCount > 0) (active.get(input.getColumnVector(0).getItem(0)) as Batched)(input, output);
 }
 
