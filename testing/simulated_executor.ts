@@ -7,6 +7,7 @@ import type { ActorReplies } from "../protocol/messages/requests/actors.ts";
 import type { PermitsGranted } from "../protocol/messages/streams/running_tasks.ts";
 import type { FunctionHash, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ActorAt } from "../protocol/values/clone/format.ts";
+import { Serialized } from "../protocol/msgpack/serialized.ts";
 import { isolated } from "../protocol/framing/payload_copies.ts";
 import { encodeError, exceptionText, tracebackText } from "../protocol/values/errors/remote_error.ts";
 import {
@@ -295,7 +296,7 @@ function argumentsOf(
   const results = new Map(dependencies.map(([name, value]) => [taskKeyOf(name), value]));
   placeInputs(values, references, (name) => {
     const result = results.get(name);
-    if (result !== undefined) return deserializeValue(isolated(result));
+    if (result instanceof Serialized) return deserializeValue(isolated(result));
     throw new ReferenceError(
       `Cannot run task "${key}": the executor was not given the result of its dependency "${name}"`,
     );

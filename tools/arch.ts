@@ -77,6 +77,7 @@ const rules: Rules = {
     "deploy",
     "launcher",
     "comm/http/process_metrics.ts",
+    "runtime/memory/scratch_directory.ts",
     "runtime/processes",
     "scheduler",
     "table/tasks/engine",

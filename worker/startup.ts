@@ -146,7 +146,7 @@ async function start(
       localCluster: options.localCluster,
       memoryBytes: memory?.limit ?? 0,
       defaultThreadHeapBytes: defaultHeapLimit(killBytes, threadsInProcess),
-      parking: memory?.parking,
+      disk: memory?.disk,
       scheduler: comm.peerAddress,
       clientSettings: taskClientSettings(config),
       startProxy: (answer, sandbox) =>
@@ -165,6 +165,7 @@ async function start(
     await startThreads({
       nthreads,
       tasksPerThread: settings.tasksPerThread,
+      disk: memory?.disk && { ...memory.disk, adoptsFiles: true },
       onOutcomes: (batch) => self.shell?.onOutcomes(batch),
       onSecede: (key, seconds) => self.shell?.onSecede(key, seconds),
       onTaskReport: (report) => self.shell?.scheduler.report(report),

@@ -6,6 +6,7 @@
 
 import { SerializationError, Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 import { decodeMsgpack, encodeMsgpack } from "../msgpack/msgpack.ts";
+import { type SlicedFrame, SlicedPayload } from "../msgpack/sliced_payload.ts";
 import { sum } from "../../internal/sum.ts";
 
 /** The `serializer` in the header of a result in parts. */
@@ -23,7 +24,8 @@ export type PartRange = readonly [start: number, end: number];
 
 /** Encoded rows. Task code makes and reads them with `collection/tasks/parts.ts`. */
 export interface Part extends PartSize {
-  readonly frame: Uint8Array;
+  /** The bytes, or what reads them from a file. */
+  readonly frame: Uint8Array | SlicedFrame;
 }
 
 /**
@@ -64,8 +66,9 @@ export class Parts<Note = unknown> {
  *
  * @param stated Further fields of the header.
  */
-export function partsPayload({ parts, note, first }: Parts, stated?: object): Serialized {
-  return new Serialized({
+export function partsPayload({ parts, note, first }: Parts, stated?: object): Serialized | SlicedPayload {
+  const frames = parts.map(({ frame }) => frame);
+  const header = {
     "serializer": PARTS_SERIALIZER,
     "num-sub-frames": parts.length,
     "first": first,
@@ -73,7 +76,10 @@ export function partsPayload({ parts, note, first }: Parts, stated?: object): Se
     "bytes": parts.map(({ bytes }) => bytes),
     ...note !== undefined && { "note": encodeMsgpack(note) },
     ...stated,
-  }, parts.map(({ frame }) => frame));
+  };
+  return frames.every((frame) => frame instanceof Uint8Array)
+    ? new Serialized(header, frames)
+    : new SlicedPayload(header, frames);
 }
 
 /**
@@ -81,7 +87,7 @@ export function partsPayload({ parts, note, first }: Parts, stated?: object): Se
  *
  * @throws {SerializationError} If the header does not match the frames.
  */
-export function partsFromFrames(header: SerializedHeader, frames: readonly Uint8Array[]): Parts {
+export function partsFromFrames(header: SerializedHeader, frames: readonly Part["frame"][]): Parts {
   const { first, sizes } = layoutOf(header) ?? {};
   const { note } = header;
   if (sizes?.length !== frames.length) {

@@ -84,7 +84,12 @@ function arrayHeader(kind: number, bytes: number): SerializedHeader {
  * @throws {RangeError} If there is no such kind.
  */
 export function payloadOfKind(kind: number, frame: Uint8Array): Serialized { // hot: per task
-  return new Serialized(FIXED_HEADERS[kind] ?? arrayHeader(kind, frame.length), [frame]);
+  return new Serialized(headerOfKind(kind, frame.length), [frame]);
+}
+
+/** Returns the header of a payload of the given kind, whose frame has `bytes`. Throws like the above. */
+export function headerOfKind(kind: number, bytes: number): SerializedHeader { // hot: per task
+  return FIXED_HEADERS[kind] ?? arrayHeader(kind, bytes);
 }
 
 /** Pooled memory for small payloads. Its blocks are small, because one payload keeps a whole block alive. */

@@ -10,7 +10,7 @@ import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/sche
 import type { TaskErred } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { encodeError, exceptionText } from "../../protocol/values/errors/remote_error.ts";
-import { copiedBytes } from "../memory/input_parking.ts";
+import { copiedBytes } from "../memory/spilling_store.ts";
 
 /**
  * Returns the failure to report for a task that can't fit; undefined if it may.

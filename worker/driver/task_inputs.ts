@@ -1,6 +1,6 @@
 /**
- * Pins the inputs of tasks in memory. Inputs are taken from the store when a task is sent to the executor,
- * and released when the task finishes.
+ * Pins the inputs of tasks, in memory or in files. Inputs are taken from the store when a task is sent to the
+ * executor, and released when the task finishes.
  */
 
 import { assert } from "../../internal/assert.ts";
@@ -8,30 +8,32 @@ import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Held, Store } from "../memory/store.ts";
+import { FilePayload } from "../../runtime/memory/file_frames.ts";
+import type { Executor } from "../executor/executor.ts";
+import type { Held, Store, Stored } from "../memory/store.ts";
 import type { Execute } from "../state/instruction.ts";
 
 /** Inputs of one task. */
-export type Values = Pick<Held, "values" | "parked">;
+export type Values = Held<Stored>["values"];
 
-const NONE: Values = { values: [] };
+const NONE: Values = [];
 
 /** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
 export class TaskInputs {
   readonly #store: Store;
   readonly #scope: AsyncTaskGroup;
-  readonly #parking: Pick<Store, "take"> | undefined;
-  readonly #held = new KeyTable<Key, Held>();
+  readonly #executor: Pick<Executor, "readsFiles">;
+  readonly #held = new KeyTable<Key, Held<Stored>>();
   /** Tasks whose inputs are being read from disk. */
   readonly #awaited = new StringMap<Key, Execute>();
 
   /**
    * Takes inputs from `store`. Disk reads run in `scope`, which receives their errors.
    *
-   * @param parking Takes the inputs of tasks from `store`, and may park them. Default: none are parked.
+   * @param executor Tells which tasks can read the store's files themselves.
    */
-  constructor(store: Store, scope: AsyncTaskGroup, parking?: Pick<Store, "take">) {
-    this.#parking = parking;
+  constructor(store: Store, scope: AsyncTaskGroup, executor: Pick<Executor, "readsFiles">) {
+    this.#executor = executor;
     this.#store = store;
     this.#scope = scope;
   }
@@ -43,7 +45,10 @@ export class TaskInputs {
    */
   take(execute: Execute, onRead: (values: Values | undefined) => void): Values | undefined { // hot: per task
     if (execute.dependencies.length === 0) return NONE;
-    const taken = (this.#parking ?? this.#store).take(execute.dependencies);
+    const { disk } = this.#store;
+    const taken = disk !== undefined && this.#executor.readsFiles?.(execute.permissions) === true
+      ? disk.takeInPlace(execute.dependencies)
+      : this.#store.take(execute.dependencies);
     if (!(taken instanceof Promise)) return this.#hold(execute, taken);
     this.#awaited.set(execute.key, execute);
     this.#scope.add(() => this.#await(execute, taken, onRead));
@@ -52,7 +57,7 @@ export class TaskInputs {
 
   async #await(
     execute: Execute,
-    taken: Promise<Held>,
+    taken: Promise<Held<Stored>>,
     onRead: (values: Values | undefined) => void,
   ): Promise<void> {
     const held = await taken;
@@ -64,19 +69,19 @@ export class TaskInputs {
   }
 
   /** Releases inputs that were never passed to a task. */
-  #releaseUnused(held: Held): void {
+  #releaseUnused(held: Held<Stored>): void {
     for (const [, value] of held.values) this.#store.recycler?.noteDone(value);
     held[Symbol.dispose]();
   }
 
-  #hold({ key, dependencies }: Execute, held: Held): Values {
+  #hold({ key, dependencies }: Execute, held: Held<Stored>): Values {
     assert(!this.#held.has(key), () => `Task "${key}" acquired its inputs a second time`);
     assert(held.values.length === dependencies.length, () => {
       const missing = dependencies.filter((name) => !held.values.some(([found]) => found === name));
       return `Task "${key}" needs "${missing.join(`", "`)}", which this worker does not have`;
     });
     this.#held.set(key, held);
-    return held;
+    return held.values;
   }
 
   /** Stops waiting for a task's inputs. Returns its `execute` instruction if it was waiting. */
@@ -84,6 +89,17 @@ export class TaskInputs {
     const execute = this.#awaited.get(key);
     this.#awaited.delete(key);
     return execute;
+  }
+
+  /**
+   * If a task has inputs in files, checks them, and calls `onChecked` with whether all are intact. Those that
+   * are not have been reported as lost by then. Returns false, and does nothing, if it has none.
+   */
+  verify(key: Key, onChecked: (areIntact: boolean) => void): boolean {
+    const { disk } = this.#store;
+    const values = this.#held.get(key)?.values ?? NONE;
+    if (disk === undefined || !values.some(([, value]) => value instanceof FilePayload)) return false;
+    return this.#scope.add(async () => onChecked(await disk.verify(values)));
   }
 
   /** Releases the inputs of a finished task. */

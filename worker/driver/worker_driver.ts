@@ -4,6 +4,10 @@
  */
 
 import { crc32 } from "node:zlib";
+import { assert } from "../../internal/assert.ts";
+import { combineCrc32 } from "../../internal/crc32.ts";
+import { DiskFullError, diskFullFrom } from "../../protocol/messages/types/disk_full.ts";
+import type { FilePayload } from "../../runtime/memory/file_frames.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { FailureLog } from "./failure_log.ts";
 import { functionName } from "../../protocol/messages/functions/function_name.ts";
@@ -25,7 +29,7 @@ import {
 import type { CheckData } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline, toInline } from "../../protocol/values/payload_kinds.ts";
-import { encodeError, exceptionText } from "../../protocol/values/errors/remote_error.ts";
+import { encodeError, encodeFailure, exceptionText } from "../../protocol/values/errors/remote_error.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { Results } from "../../comm/rpc/gather_from_workers.ts";
@@ -34,6 +38,7 @@ import type {
   ExecutionFailure,
   ExecutionOutcome,
   ExecutionRequest,
+  ExecutionSuccess,
   Executor,
   Threads,
 } from "../executor/executor.ts";
@@ -50,7 +55,7 @@ import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import { detachedCopy, withWholeFrames } from "../memory/copy_from_message.ts";
 import type { BufferRecycler } from "../memory/buffer_recycler.ts";
-import type { Store } from "../memory/store.ts";
+import type { Store, Stored } from "../memory/store.ts";
 import type { WorkerMemory } from "../memory/worker_memory.ts";
 import { refusalOf } from "./task_admission.ts";
 import { TaskInputs, type Values } from "./task_inputs.ts";
@@ -87,7 +92,7 @@ export interface WorkerDriverParts {
   /** Stores results. */
   readonly store: Store;
   /** Admits tasks and fetches. Default: there is no memory limit. */
-  readonly memory?: Pick<WorkerMemory, "limit" | "governor" | "inputParking"> | undefined;
+  readonly memory?: Pick<WorkerMemory, "limit" | "governor"> | undefined;
   /** Fetches results from peers. */
   readonly peers: PeerData;
   /** Runs transfers and disk reads, and aborts them when the worker closes. */
@@ -151,10 +156,8 @@ export class WorkerDriver {
     this.#parts = parts;
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
-    const hasThreads = parts.executor.isSandbox !== true;
-    const parking = hasThreads ? parts.memory?.inputParking() : undefined;
-    this.#inputs = new TaskInputs(parts.store, parts.scope, parking);
-    this.#copiesInputs = hasThreads && parking === undefined;
+    this.#inputs = new TaskInputs(parts.store, parts.scope, parts.executor);
+    this.#copiesInputs = parts.executor.isSandbox !== true && parts.store.disk === undefined;
     this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
     this.#scattered = new ScatteredValues({
       clock: parts.clock,
@@ -461,15 +464,59 @@ export class WorkerDriver {
   /** Handles outcomes of tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
     if (this.#isClosed) return;
-    const stimuli = new Array<Stimulus>(batch.length);
+    const stimuli: Stimulus[] = [];
     const stimulusId = this.stimulusId("task-finished");
     for (let i = 0; i < batch.length; i++) { // hot: per task
       const outcome = batch[i] as ExecutionOutcome;
-      this.#inputs.release(outcome.key);
-      this.#notifyRecycler(outcome);
-      stimuli[i] = this.#stimulusFor(outcome, stimulusId);
+      if (outcome.kind === "failure" && this.#suspectsFiles(outcome)) continue;
+      stimuli.push(
+        this.#finish(
+          outcome.kind === "success" && outcome.files ? this.#adopt(outcome, outcome.files) : outcome,
+          stimulusId,
+        ),
+      );
     }
     this.handle(stimuli);
+  }
+
+  #finish(outcome: ExecutionOutcome, stimulusId: string): Stimulus { // hot: per task
+    this.#inputs.release(outcome.key);
+    this.#notifyRecycler(outcome);
+    return this.#stimulusFor(outcome, stimulusId);
+  }
+
+  /**
+   * Holds back the failure of a task that has inputs in files until they are checked. If one is lost or
+   * corrupt, the task is not to blame, and is scheduled again. Returns false if it has none.
+   */
+  #suspectsFiles(failure: ExecutionFailure): boolean {
+    const { key, runId } = failure;
+    return this.#inputs.verify(key, (areIntact) => {
+      const outcome = areIntact ? failure : { kind: "rescheduled", key, runId } as const;
+      if (!this.#isClosed) this.handle([this.#finish(outcome, this.stimulusId("task-finished"))]);
+    });
+  }
+
+  /** Stores a result that is in files. Returns the task's failure instead if the store can't keep them. */
+  #adopt(success: ExecutionSuccess, files: FilePayload): ExecutionOutcome {
+    const { state, store: { disk } } = this.#parts;
+    try {
+      assert(disk !== undefined, "A result is in files, but the store has no directory");
+      // Any other result has just been in memory, and is kept there like one that can't be spilled.
+      const needsDisk = reportedParts(files) !== undefined && !disk.hasMemoryFor(files.nbytes);
+      if (needsDisk && !disk.hasRoom(files.nbytes)) {
+        throw new DiskFullError(
+          state.address,
+          `a result of ${bytesText(files.nbytes)} would exceed max-spill, or follows a failed write`,
+        );
+      }
+      disk.adopt(success.key, files);
+      return success;
+    } catch (cause) {
+      const error = diskFullFrom(cause, state.address) ?? cause;
+      const [payload, exceptionText, tracebackText] = encodeFailure(error, withoutFrames);
+      return { ...success, kind: "failure", error: payload, exceptionText, tracebackText };
+    }
   }
 
   /** Called when a task secedes: it waits for other tasks, and frees its slot for them. */
@@ -538,8 +585,9 @@ export class WorkerDriver {
       };
     }
     spans?.end(key);
-    const { result, typename } = outcome;
-    this.#parts.store.set(key, result);
+    const { files, typename } = outcome;
+    const result = files ?? outcome.result;
+    if (files === undefined) this.#parts.store.set(key, outcome.result);
     return {
       op: "execute-success",
       key,
@@ -553,7 +601,7 @@ export class WorkerDriver {
       start: start + delay,
       stop: stop + delay,
       thread,
-      result: toInline(result),
+      result: toInline(outcome.result),
       stimulus_id: stimulusId,
     };
   }
@@ -631,7 +679,7 @@ export class WorkerDriver {
 function requestOf(
   { key, run_id, attempt, skip_rule, timeout, permissions, program, annotations }: Execute,
   spec: NativeSpec,
-  { values: dependencies, parked }: Values,
+  dependencies: Values,
   traceparent: string | undefined,
 ): ExecutionRequest {
   const [functionHash, given, references, carried] = spec;
@@ -651,8 +699,7 @@ function requestOf(
   };
   const mayRerun = annotations["rerun"] !== false;
   if (
-    timeout === Infinity && permissions === null && traceparent === undefined && parked === undefined &&
-    mayRerun
+    timeout === Infinity && permissions === null && traceparent === undefined && mayRerun
   ) {
     return request;
   }
@@ -661,7 +708,6 @@ function requestOf(
     ...timeout < Infinity && { timeout: Math.round(timeout * 1e6) / 1e3 },
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },
-    ...parked !== undefined && { parked },
     ...!mayRerun && { rerun: false },
   };
 }
@@ -694,16 +740,18 @@ function bandwidthAfter(before: number, seconds: number, nbytes: number): number
  * its header states (`compareBy`), or else the CRC-32 of its frames. It is a signed 32-bit integer, which V8
  * stores without an allocation.
  */
-function checksumOf({ header, frames }: Serialized): number { // hot: per task
+function checksumOf({ header, frames }: Stored): number { // hot: per task
   const stated = header["checksum"];
   if (typeof stated === "number") return stated | 0;
   let sum = 0;
-  // For an empty array, `crc32` may return 0 instead of its second argument.
-  for (const frame of frames) if (frame.length > 0) sum = crc32(frame, sum);
+  for (const frame of frames) {
+    if (!(frame instanceof Uint8Array)) sum = combineCrc32(sum, frame.crc, frame.byteLength);
+    else if (frame.length > 0) sum = crc32(frame, sum); // for an empty array, it may return 0
+  }
   return sum | 0;
 }
 
 /** Returns the checksum of what a result lacks (`markIncomplete`); undefined if it is complete. */
-function omissionsOf({ header: { omissions } }: Serialized): number | undefined { // hot: per task
+function omissionsOf({ header: { omissions } }: Stored): number | undefined { // hot: per task
   return typeof omissions === "number" ? omissions | 0 : undefined;
 }

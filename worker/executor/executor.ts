@@ -17,6 +17,7 @@ import type { SkipRule } from "../../protocol/messages/functions/cached_tasks.ts
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
 import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import type { FilePayload } from "../../runtime/memory/file_frames.ts";
 import type { StartProxy } from "./connection_proxy.ts";
 import type { LineLevel } from "../../protocol/messages/streams/job_output.ts";
 import type { KeyedReport, PermitsGranted } from "../../protocol/messages/streams/running_tasks.ts";
@@ -63,8 +64,8 @@ export interface ExecutionRequest {
   readonly args: TaskArguments;
   /** Paths in the arguments at which results of other tasks are inserted. */
   readonly references: readonly Reference[];
-  /** The result of every key that `references` names. */
-  readonly dependencies: readonly (readonly [Key, Serialized])[];
+  /** The result of every key that `references` names. For files, see {@linkcode Executor.readsFiles}. */
+  readonly dependencies: readonly (readonly [Key, Serialized | FilePayload])[];
   /** Inputs that were inlined in the task, with their paths in the arguments. Default: none. */
   readonly carried?: InlinedInputs | undefined;
   /** Permissions that restrict this task further than others. Requires {@linkcode Executor.isSandbox}. */
@@ -84,8 +85,6 @@ export interface ExecutionRequest {
    * {@linkcode ExecutionSuccess.isSelfContained}.
    */
   readonly spares?: readonly Uint8Array[];
-  /** Dependencies that are in a file, and have empty frames here. Only threads take them. Default: none. */
-  readonly parked?: ParkedInputs;
 }
 
 /** A task returned. */
@@ -96,8 +95,13 @@ export interface ExecutionSuccess {
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
-  /** The result; its frames belong to the receiver. */
+  /** The result; its frames belong to the receiver. It has none if they are in `files`. */
   readonly result: Serialized;
+  /**
+   * The result, if it is in files; see {@linkcode LocalDisk.adoptsFiles}. Those that the receiver has not
+   * moved away when `onOutcomes` returns are deleted.
+   */
+  readonly files?: FilePayload | undefined;
   /**
    * Whether the task retained no input, and its result aliases none, so their memory can be recycled.
    * Default: unknown.
@@ -189,6 +193,8 @@ export interface Executor extends AsyncDisposable {
   readonly isSandbox?: boolean;
   /** The local paths that tasks may read. Default: those that the worker may. */
   readonly readablePaths?: readonly string[] | undefined;
+  /** Whether a request with these permissions can have inputs in the worker's files. Default: never. */
+  readsFiles?(permissions: RequestedPermissions | null): boolean;
   /** Whether requests can have {@linkcode ExecutionRequest.after}. Default: false. */
   readonly runsSeries?: boolean;
   /** Whether requests can have {@linkcode ExecutionRequest.spares}. Default: false. */
@@ -285,20 +291,14 @@ export interface ConsoleLine {
   readonly dropped: number;
 }
 
-/** Inputs of a task whose frames are in a file, one after the other. */
-export interface ParkedInputs {
-  /** Path of the file. */
-  readonly path: string;
-  /** For each dependency, the lengths of its frames; empty if it is not in the file. */
-  readonly lengths: readonly (readonly number[])[];
-}
-
-/** Disk space for values that memory can't hold twice; see `guest/memory/parked_result.ts`. */
-export interface Parking {
+/** Disk space for the files of tasks, and for results that memory can't hold twice. */
+export interface LocalDisk {
   /** A directory that the worker may read and write. */
   readonly directory: string;
-  /** Maximum bytes of one file; null for no limit. */
+  /** The limit on the worker's files, in bytes; null for none. */
   readonly maxBytes: number | null;
+  /** Whether `onOutcomes` takes results that are in files. If not, they are read into memory first. */
+  readonly adoptsFiles: boolean;
 }
 
 /** Settings of the sampling profiler in executor threads. */
@@ -343,8 +343,8 @@ export interface ExecutorOptions {
   readonly defaultThreadHeapBytes?: number;
   /** Bytes of memory that each process that runs tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
-  /** Where threads may park large results on their way to the worker. Default: nowhere. */
-  readonly parking?: Parking | undefined;
+  /** Where tasks may keep files. Default: nowhere. */
+  readonly disk?: LocalDisk | undefined;
   /** Settings of the sampling profiler, which needs `--allow-sys`. Default: off. */
   readonly sampling?: Sampling | undefined;
   /** Called with outcomes in batches. May call `execute` and `withdraw`. */

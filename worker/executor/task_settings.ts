@@ -5,7 +5,7 @@ import type { Address } from "../../protocol/messages/types/field_validators.ts"
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { messageMax } from "../../protocol/values/errors/size_limits.ts";
 import type { ProxiedSandbox } from "./connection_proxy.ts";
-import type { ExecutorOptions, Parking, Sampling } from "./executor.ts";
+import type { ExecutorOptions, LocalDisk, Sampling } from "./executor.ts";
 
 /** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
 const GRACE_MS_DEFAULT = 1000;
@@ -26,6 +26,12 @@ export interface Sandbox extends ProxiedSandbox {
   readonly name: string;
   /** Whether a client, not the worker, chose these permissions. */
   readonly byClient: boolean;
+}
+
+/** The disk space of one thread or process. */
+export interface RunnerDisk extends LocalDisk {
+  /** Name of its folder in the scratch space of `directory`. */
+  readonly folderName: string;
 }
 
 /** Settings for running tasks. They are the same in all threads of a worker. */
@@ -52,10 +58,8 @@ export interface TaskSettings {
   readonly isIrreplaceable: boolean;
   /** Number of threads or processes that run tasks. */
   readonly nthreads: number;
-  /** Where a thread may park large results; undefined for nowhere. */
-  readonly parking: Parking | undefined;
-  /** Where tasks of this package may keep temporary files; undefined if the worker does not spill. */
-  readonly scratch?: Parking | undefined;
+  /** Where tasks may keep files; absent if the worker does not spill. It differs between threads. */
+  readonly disk?: RunnerDisk | undefined;
   /** Maximum length of an error message, in characters. */
   readonly errorLength: number;
   /** Settings of the sampling profiler; undefined if it is off. */
@@ -78,8 +82,6 @@ export function settingsOf(options: ExecutorOptions): TaskSettings {
     keepsState: options.keepsState ?? false,
     isIrreplaceable: options.isIrreplaceable ?? false,
     nthreads: options.nthreads,
-    parking: options.parking,
-    scratch: options.parking,
     errorLength: messageMax,
     sampling: options.sampling,
     ...options.localCluster !== undefined && { localCluster: options.localCluster },

@@ -25,7 +25,9 @@ import { SpareBuffers } from "./spare_buffers.ts";
 /** Maximum number of functions whose result sizes are remembered. */
 const FUNCTIONS_MAX = 256;
 
-type Inputs = readonly (readonly [Key, Serialized])[];
+/** A result, which may be in files. Only those in memory have readers. */
+type Sized = Pick<Serialized, "nbytes">;
+type Inputs = readonly (readonly [Key, Sized])[];
 
 /** A task that is in the executor. */
 interface Run {
@@ -39,7 +41,7 @@ interface Run {
 export class BufferRecycler {
   readonly #spares: SpareBuffers;
   /** Reader counts of the results that own their buffers exclusively. */
-  readonly #readers = new WeakMap<Serialized, number>();
+  readonly #readers = new WeakMap<Sized, number>();
   /** Sizes of the large frames in each function's last result, if it had any. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
@@ -59,7 +61,7 @@ export class BufferRecycler {
   }
 
   /** Decrements a result's reader count, for a reader that has finished and kept no reference to it. */
-  noteDone(value: Serialized): void {
+  noteDone(value: Sized): void {
     this.#count(value, -1);
   }
 
@@ -143,7 +145,7 @@ export class BufferRecycler {
     this.#unregister();
   }
 
-  #count(value: Serialized, change: number): void { // hot: per input
+  #count(value: Sized, change: number): void { // hot: per input
     const readers = value.nbytes < RECYCLED_BYTES_MIN ? undefined : this.#readers.get(value);
     if (readers !== undefined) this.#readers.set(value, readers + change);
   }

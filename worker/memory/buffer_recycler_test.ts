@@ -27,7 +27,7 @@ function ledgerOf(bytes: number): Ledger {
 }
 
 function spilling(recycler: BufferRecycler): SpillingStore {
-  const openFolder = () => new Promise<never>(() => {}); // spills never complete
+  const openFolder = () => ({ write: () => new Promise(() => {}) }) as unknown as SpillFolder; // never ends
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   return new SpillingStore({ openFolder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
 }
@@ -76,7 +76,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   const ledger = ledgerOf(Infinity);
   const recycler = new BufferRecycler(clock, ledger);
-  const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
+  const parts = { openFolder: () => new SpillFolder(parent), recycler, scope, clock, onLost() {} };
   const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));
   stack.use(scope);
   const memory = sharedMemory(SIZE + 8).fill(1);
@@ -117,7 +117,7 @@ Deno.test("BufferRecycler reuses a result that was read back only when all its r
 Deno.test("BufferRecycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
   await using stack = new AsyncDisposableStack();
   const { store, ledger, scope, memory } = await withSpilled(stack);
-  const inputs = new TaskInputs(store, scope);
+  const inputs = new TaskInputs(store, scope, {});
   inputs.take({ key: Y, dependencies: [X] } as unknown as Execute, () => {});
   inputs.withdraw(Y);
   await scope.idle();

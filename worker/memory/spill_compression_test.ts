@@ -19,7 +19,7 @@ Deno.test("compressForDisk skips slowly compressing data with auto, but not with
 Deno.test("SpillFolder with auto compresses everything compressible once a write has failed", async () => {
   const parent = await Deno.makeTempDir();
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(parent, { recursive: true }) };
-  await using folder = await SpillFolder.create(parent, "auto");
+  await using folder = new SpillFolder(parent, "auto");
   const write = () => folder.write([bytesPayload(DENSE)]);
   const [whole] = await write();
   assertEquals(folder.nbytes, DENSE.length);

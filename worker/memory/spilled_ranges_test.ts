@@ -13,10 +13,10 @@ const key = (name: string) => name as Key;
 Deno.test("SpillingStore reads only the range that is taken, and loses the whole result if that is damaged", async () => {
   await using stack = new AsyncDisposableStack();
   const parent = stack.adopt(Deno.makeTempDirSync(), (path) => Deno.remove(path, { recursive: true }));
-  const [folder, scope, lost] = [await SpillFolder.create(parent), new AsyncTaskGroup(), [] as Key[]];
+  const [folder, scope, lost] = [new SpillFolder(parent), new AsyncTaskGroup(), [] as Key[]];
   const store = stack.use(
     new SpillingStore({
-      openFolder: () => Promise.resolve(folder),
+      openFolder: () => folder,
       target: 10_000,
       maxSpill: Infinity,
       scope,

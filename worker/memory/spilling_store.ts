@@ -8,6 +8,10 @@ import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { bytesText } from "../../internal/units.ts";
+import { sum } from "../../internal/sum.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
+import type { FilePayload } from "../../runtime/memory/file_frames.ts";
+import { SIGNIFICANT_BYTES } from "../../runtime/memory/policy.ts";
 import { processLedger } from "../../runtime/memory/ledger.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -15,10 +19,10 @@ import { HeldInMemory, sharedRange } from "./memory_store.ts";
 import type { AdmissionQueue } from "./admission_queue.ts";
 import { ReadRetries } from "./read_retries.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
-import type { Readable, Spilled, SpillFolder } from "./spill_folder.ts";
-import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
+import { Spilled, type SpillFolder } from "./spill_folder.ts";
+import type { DiskStore, Held, Store, Stored, StoredBytes, Traffic } from "./store.ts";
 import { parseRangeKey, taskKeyOf } from "../../protocol/messages/types/part_ranges.ts";
-import { rangeOfPayload } from "../../protocol/values/parts.ts";
+import { PARTS_SERIALIZER, rangeOfPayload } from "../../protocol/values/parts.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -45,16 +49,23 @@ const UPLOAD_BYTES_PER_MS = 4000;
 /** Maximum delay of an upload's reply, in ms; well below the client's timeout. */
 const UPLOAD_DELAY_MS_MAX = 2000;
 
+/** Returns the bytes that are copied to give an input of `nbytes` to a thread. Larger ones are shared. */
+export function copiedBytes(nbytes: number): number { // hot: per input
+  return nbytes < BIG_FRAME_BYTES ? nbytes : 0;
+}
+
 /** Dependencies and settings of a {@linkcode SpillingStore}. */
 export interface SpillingStoreParts {
-  /** Creates the spill directory; called on the first spill. */
-  readonly openFolder: () => Promise<SpillFolder>;
+  /** Creates the spill directory; called for the first file. */
+  readonly openFolder: () => SpillFolder;
   /** Results are spilled while more than this many bytes are in memory. */
   readonly target: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
   /** Holds back disk reads until there is room. Default: they start at once. */
   readonly admissions?: AdmissionQueue;
+  /** Whether there is room to hold a copy of `nbytes` beside the original. Default: always. */
+  readonly mayCopy?: (nbytes: number) => boolean;
   readonly recycler?: BufferRecycler;
   /** Runs the background writes, and aborts them on close. */
   readonly scope: AsyncTaskGroup;
@@ -72,7 +83,8 @@ interface Reading {
 }
 
 /** Keeps results in memory up to a target size, and spills the rest to disk. */
-export class SpillingStore implements Store {
+export class SpillingStore implements Store, DiskStore {
+  readonly disk: DiskStore = this;
   readonly recycler: BufferRecycler | undefined;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
@@ -144,7 +156,7 @@ export class SpillingStore implements Store {
     let nbytes = 0;
     if (this.#spilled.size === 0) return nbytes; // hot: for each transfer
     for (const key of keys) {
-      const stored = this.has(key) ? key : taskKeyOf(key);
+      const stored = this.#storedKeyOf(key);
       if (!this.#large.has(stored) && this.#spilled.has(stored)) nbytes += this.sizeOf(key);
     }
     return nbytes;
@@ -180,6 +192,40 @@ export class SpillingStore implements Store {
     if (this.#memory > this.#parts.target) this.evict(0);
   }
 
+  adopt(key: Key, value: FilePayload): void {
+    const spilled = this.#openFolder().adopt(value);
+    this.delete(key);
+    this.#spilled.set(key, spilled);
+    this.#disk += spilled.nbytes;
+    if (this.#roomBytes >= 0) return;
+    this.#parts.scope.add(async () => {
+      using _held = await this.take([key]);
+      if (this.#spilled.get(key) === spilled) this.#dropFiles(key, spilled);
+    });
+  }
+
+  /** Bytes that `max-spill` still allows. */
+  get #roomBytes(): number {
+    return this.#parts.maxSpill - (this.#folder?.nbytes ?? 0);
+  }
+
+  hasRoom(nbytes: number): boolean {
+    return nbytes <= this.#roomBytes && this.#parts.clock.now() >= this.#retryAt;
+  }
+
+  hasMemoryFor(nbytes: number): boolean {
+    return this.#memory + nbytes <= this.#parts.target;
+  }
+
+  newPath(): string {
+    return this.#openFolder().newPath();
+  }
+
+  noteWriteError(error: unknown): void {
+    this.#retryAt = this.#parts.clock.now() + RETRY_MS;
+    logger.error(`Cannot write results to disk, so they stay in memory: ${messageOf(error)}`);
+  }
+
   catchUp(nbytes: number): Promise<void> | undefined {
     if (!this.#isWriting || this.#backlog <= FILE_BYTES) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -209,6 +255,11 @@ export class SpillingStore implements Store {
     const spilled = this.#spilled.get(key);
     if (spilled === undefined) return;
     if (value === undefined) this.#disk -= spilled.nbytes;
+    this.#dropFiles(key, spilled);
+  }
+
+  /** Forgets the copy of a result on disk. */
+  #dropFiles(key: Key, spilled: Spilled): void {
     this.#spilled.delete(key);
     this.#readBack.delete(key);
     this.#reading.delete(key);
@@ -244,6 +295,92 @@ export class SpillingStore implements Store {
     const hold = (values: Held["values"]): Held =>
       used.length === 0 ? new HeldInMemory(values) : { values, [Symbol.dispose]: () => this.#endUse(used) };
     return isWhole ? hold(found as Held["values"]) : readAll(found).then(hold);
+  }
+
+  takeFiles(keys: readonly Key[], minBytes: number): Held<Spilled> {
+    return this.#takeFiles(keys, (value) => isInParts(value) && value.nbytes >= minBytes);
+  }
+
+  #takeFiles(keys: readonly Key[], isWanted: (value: Spilled, key: Key) => boolean): Held<Spilled> {
+    const values: (readonly [Key, Spilled])[] = [];
+    for (const key of this.#spilled.size === 0 ? [] : keys) {
+      const named = this.has(key) ? undefined : parseRangeKey(key);
+      const value = named === undefined
+        ? this.#spilled.get(key)
+        : this.#spilled.get(named.key)?.range(named.range);
+      if (value !== undefined && isWanted(value, key)) values.push([key, value.retain()]);
+    }
+    const unfreed = [...values];
+    return { values, [Symbol.dispose]: () => unfreed.splice(0).forEach(([, value]) => value.free()) };
+  }
+
+  takeInPlace(keys: readonly Key[]): Held<Stored> | Promise<Held<Stored>> { // hot: per task
+    if (keys.length * BIG_FRAME_BYTES > SIGNIFICANT_BYTES) {
+      const small = keys.filter((key) => copiedBytes(this.sizeOf(key)) > 0);
+      const nbytes = sum(small, (key) => this.sizeOf(key)) + this.unread(small);
+      if (this.#parts.mayCopy?.(nbytes) === false) return this.#passThroughDisk(keys, new Set(small));
+    }
+    return this.#spilled.size === 0 ? this.take(keys) : this.#takeBoth(keys, isInParts);
+  }
+
+  /** Spills the `small` inputs of a task, which then reads its copies of them from disk. */
+  async #passThroughDisk(keys: readonly Key[], small: ReadonlySet<Key>): Promise<Held<Stored>> {
+    const stored = [...new Set(small.values().map((key) => this.#storedKeyOf(key)))];
+    try {
+      for (let at = 0; at < stored.length; at += FILE_RESULTS_MAX) {
+        const batch = stored.slice(at, at + FILE_RESULTS_MAX).flatMap((key) => {
+          const value = this.#spilled.has(key) ? undefined : this.#large.get(key);
+          return value === undefined ? [] : [[key, value] as const];
+        });
+        if (!this.hasRoom(sum(batch, ([, { nbytes }]) => nbytes))) break;
+        if (batch.length > 0) await this.#writeBatch(batch);
+      }
+    } catch (error) {
+      this.noteWriteError(error);
+    }
+    return await this.#takeBoth(keys, (value, key) => small.has(key) || isInParts(value));
+  }
+
+  /** Takes the results that `staysInFiles` selects as they are on disk, and the others in memory. */
+  #takeBoth(
+    keys: readonly Key[],
+    staysInFiles: (value: Spilled, key: Key) => boolean,
+  ): Held<Stored> | Promise<Held<Stored>> {
+    const files = this.#takeFiles(keys, staysInFiles);
+    if (files.values.length === 0) return this.take(keys);
+    const found = new StringMap<Key, Stored>(files.values);
+    const both = (others: Held): Held<Stored> => {
+      for (const [key, value] of others.values) found.set(key, value);
+      return {
+        values: keys.flatMap((key) => found.has(key) ? [[key, found.get(key) as Stored] as const] : []),
+        [Symbol.dispose]: () => (files[Symbol.dispose](), others[Symbol.dispose]()),
+      };
+    };
+    const others = this.take(keys.filter((key) => !found.has(key)));
+    return others instanceof Promise ? others.then(both) : both(others);
+  }
+
+  async verify(values: Held<Stored>["values"]): Promise<boolean> {
+    let isIntact = true;
+    for (const [name, value] of values) {
+      if (!(value instanceof Spilled)) continue;
+      try {
+        await this.#retries.run(() => Array.fromAsync(value.slices(), () => null), () => true);
+      } catch (error) {
+        isIntact = false;
+        const key = this.#storedKeyOf(name);
+        const spilled = this.#spilled.get(key);
+        if (!spilled?.frames.some((frame) => frame === value.frames[0])) continue; // deleted meanwhile
+        if (this.#large.has(key)) this.#dropFiles(key, spilled);
+        else this.#lose(key, error);
+      }
+    }
+    return isIntact;
+  }
+
+  /** Returns the key under which a result, or the whole of a range, is stored. */
+  #storedKeyOf(name: Key): Key {
+    return this.has(name) ? name : taskKeyOf(name);
   }
 
   /** Makes results spillable again, as the most recently used ones. Empties `keys`. */
@@ -304,7 +441,7 @@ export class SpillingStore implements Store {
   }
 
   /** Reads `wanted`, which is all or a range of `spilled`, when there is room for it. */
-  async #readFrom(key: Key, spilled: Spilled, wanted: Readable = spilled): Promise<Serialized> {
+  async #readFrom(key: Key, spilled: Spilled, wanted = spilled): Promise<Serialized> {
     const startedAt = this.#parts.clock.now();
     const readWith = (room?: Promise<void>) => wanted.read({ room, memory: this.recycler });
     const read = () => this.#parts.admissions?.pass(wanted.nbytes, readWith) ?? readWith();
@@ -357,8 +494,7 @@ export class SpillingStore implements Store {
         if (this.#backlog <= FILE_BYTES) this.#delayed.forEach((resume) => resume());
       }
     } catch (error) {
-      this.#retryAt = this.#parts.clock.now() + RETRY_MS;
-      logger.error(`Cannot write results to disk, so they stay in memory: ${messageOf(error)}`);
+      this.noteWriteError(error);
     } finally {
       this.#excess = 0;
       this.#isWriting = false;
@@ -404,31 +540,29 @@ export class SpillingStore implements Store {
     const values = batch.map(([, value]) => value);
     for (const value of values) this.recycler?.noteReader(value);
     const startedAt = this.#parts.clock.now();
-    const written = await this.#writeValues(values);
+    const written = await this.#openFolder().write(values);
     this.#count(this.traffic.written, values, startedAt);
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
       assert(spilled !== undefined, "A written result has no location on disk");
       this.recycler?.noteDone(value);
-      if (this.#large.get(key) === value) {
+      if (this.#large.get(key) === value && !this.#spilled.has(key)) {
         this.#spilled.set(key, spilled);
         if (this.#unused.has(key)) this.#drop(key, value);
         else this.#readBack.set(key, value); // taken meanwhile
       } else {
-        spilled.free(); // deleted or replaced meanwhile
+        spilled.free(); // deleted, replaced or written meanwhile
       }
     }
   }
 
-  async #writeValues(values: readonly Serialized[]): Promise<Spilled[]> {
-    try {
-      if (this.#folder !== undefined) return await this.#folder.write(values);
-    } catch (error) {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-      await this[Symbol.asyncDispose](); // the directory was deleted, e.g. by a temp-file cleaner
-    }
-    this.#folder = await this.#parts.openFolder();
-    return await this.#folder.write(values);
+  /** Returns the directory. Makes it first, and again if something has deleted it. */
+  #openFolder(): SpillFolder {
+    const old = this.#folder;
+    if (old?.exists === true) return old;
+    this.#folder = undefined;
+    if (old !== undefined) this.#parts.scope.add(() => old[Symbol.asyncDispose]());
+    return this.#folder = this.#parts.openFolder();
   }
 
   #count(traffic: Traffic, values: readonly Serialized[], startedAt: number): void {
@@ -456,6 +590,10 @@ export class SpillingStore implements Store {
     else this.recycler.release(value);
     assert(this.#memory >= 0, "The store's byte count is negative");
   }
+}
+
+function isInParts({ header }: Stored): boolean {
+  return header["serializer"] === PARTS_SERIALIZER;
 }
 
 /** A key with its result, or with the pending read of it. */

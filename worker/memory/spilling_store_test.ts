@@ -8,7 +8,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
-import { removeStaleDirectories } from "./scratch_directory.ts";
+import { removeStaleDirectories } from "../../runtime/memory/scratch_directory.ts";
 
 /** A store with a target of 10 kB, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {
@@ -20,7 +20,7 @@ class Fixture extends AsyncDisposableStack {
 
   constructor(maxSpill = Infinity, clock: Clock = systemClock) {
     super();
-    const openFolder = () => SpillFolder.create(this.parent);
+    const openFolder = () => new SpillFolder(this.parent);
     this.store = new SpillingStore({
       openFolder,
       target: 10_000,
@@ -237,7 +237,7 @@ Deno.test("SpillFolder compresses compressible results, and reads all back uncha
   ];
   const sizes: number[] = [];
   for (const compression of [null, "lz4"] as const) {
-    await using folder = await SpillFolder.create(fixture.parent, compression);
+    await using folder = new SpillFolder(fixture.parent, compression);
     const spilled = await folder.write(values);
     sizes.push(folder.nbytes);
     for (const [i, value] of [...spilled.entries()].reverse()) {
@@ -258,7 +258,7 @@ Deno.test("SpillFolder compresses compressible results, and reads all back uncha
 
 Deno.test("SpillFolder does not retain the results that it has read", async () => {
   await using fixture = new Fixture();
-  await using folder = await SpillFolder.create(fixture.parent);
+  await using folder = new SpillFolder(fixture.parent);
   const [spilled] = await folder.write([valueOf(100_000, 1)]);
   assert(spilled !== undefined);
   const read = async () => new WeakRef((await spilled.read()).frames[0] as Uint8Array);
@@ -272,7 +272,7 @@ Deno.test("SpillFolder does not retain the results that it has read", async () =
 
 Deno.test("removeStaleDirectories removes only the directories of dead workers", async () => {
   await using fixture = new Fixture();
-  const living = await SpillFolder.create(fixture.parent);
+  const living = new SpillFolder(fixture.parent);
   const shared = `${fixture.parent}/dask-scratch-space`;
   await Deno.mkdir(`${shared}/worker-dead`);
   await Deno.writeTextFile(`${shared}/worker-dead/0`, "left");
@@ -290,7 +290,7 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
   const parent = await Deno.makeTempDir();
   try {
     for (const compression of [null, "lz4"] as const) {
-      await using folder = await SpillFolder.create(parent, compression);
+      await using folder = new SpillFolder(parent, compression);
       const frames = [new Uint8Array(100).fill(1), new Uint8Array(100_000).fill(2)];
       const [spilled] = await folder.write([new Serialized({ serializer: "dask" }, frames)]);
       const read = (await spilled?.read())?.frames ?? [];

@@ -2,8 +2,9 @@
 
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { ParkedInputs } from "../executor/executor.ts";
+import type { FilePayload } from "../../runtime/memory/file_frames.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
+import type { Spilled } from "./spill_folder.ts";
 
 /** Total size of the stored results, in bytes, by where they are stored. */
 export interface StoredBytes {
@@ -23,12 +24,41 @@ export interface Traffic {
   seconds: number;
 }
 
-/** Results in use by a task or a transfer. They stay in memory until this is disposed of. */
-export interface Held extends Disposable {
+/** Results in use by a task or a transfer. They stay where they are until this is disposed of. */
+export interface Held<Value = Serialized> extends Disposable {
   /** The results, in the order of the requested keys. Keys that the store does not have are left out. */
-  readonly values: readonly (readonly [Key, Serialized])[];
-  /** The file that has the frames of some of the results; see `input_parking.ts`. */
-  readonly parked?: ParkedInputs;
+  readonly values: readonly (readonly [Key, Value])[];
+}
+
+/** A result in memory or in files. */
+export type Stored = Serialized | FilePayload;
+
+/** What a store can do with files besides spilling. Keys may name ranges, as for {@linkcode Store.take}. */
+export interface DiskStore {
+  /**
+   * Stores a result by moving its files into the store's directory. Beyond `max-spill`, it is then read into
+   * memory, and the files are deleted.
+   *
+   * @throws {Error} If a file can't be moved, or is not a plain file.
+   */
+  adopt(key: Key, value: FilePayload): void;
+  /** Whether `nbytes` more may be written: `max-spill` allows it, and no write has failed lately. */
+  hasRoom(nbytes: number): boolean;
+  /** Whether a result that has no room on disk may be kept in memory instead. */
+  hasMemoryFor(nbytes: number): boolean;
+  /** Returns an unused path for a file that will be adopted. Throws if the directory can't be made. */
+  newPath(): string;
+  /** Logs a failed write, and stops writing for a while. */
+  noteWriteError(error: unknown): void;
+  /** Returns those results that are in parts, on disk, and have at least `minBytes`, without reading them. */
+  takeFiles(keys: readonly Key[], minBytes: number): Held<Spilled>;
+  /**
+   * Like {@linkcode Store.take}, for a task that can read the store's files: results in parts stay there. So
+   * do small results if memory has no room for the task's copies; they are written first if necessary.
+   */
+  takeInPlace(keys: readonly Key[]): Held<Stored> | Promise<Held<Stored>>;
+  /** Checks the files of results that are held. Drops those that are unreadable, and then returns false. */
+  verify(values: Held<Stored>["values"]): Promise<boolean>;
 }
 
 /** Stores results. Adding and removing are synchronous; only reading a value can be asynchronous. */
@@ -39,6 +69,8 @@ export interface Store {
   readonly traffic?: { readonly written: Readonly<Traffic>; readonly read: Readonly<Traffic> };
   /** Notified of each result that is handed out or leaves memory; absent if buffers are not reused. */
   readonly recycler?: BufferRecycler | undefined;
+  /** Its files; absent if the store does not spill. */
+  readonly disk?: DiskStore;
   /** Number of results. */
   readonly size: number;
   /** Keys of all results. */

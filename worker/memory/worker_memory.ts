@@ -7,9 +7,8 @@ import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "../../runtime/memory/policy.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { Parking } from "../executor/executor.ts";
+import type { LocalDisk } from "../executor/executor.ts";
 import { type GovernedWorker, type MemoryGovernor, processGovernor } from "./memory_governor.ts";
-import { InputParking } from "./input_parking.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { BufferRecycler } from "./buffer_recycler.ts";
@@ -17,7 +16,7 @@ import type { SpillCompression } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
-import { makeParent, removeStaleDirectories } from "./scratch_directory.ts";
+import { makeParent, removeStaleDirectories } from "../../runtime/memory/scratch_directory.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -74,10 +73,11 @@ export class WorkerMemory implements AsyncDisposable {
     }
     this.#scope = new AsyncTaskGroup();
     this.store = new SpillingStore({
-      openFolder: () => SpillFolder.create(directory, settings.spillCompression),
+      openFolder: () => new SpillFolder(directory, settings.spillCompression),
       target: limit * settings.target,
       maxSpill: settings.maxSpill,
       admissions: governor.admissions,
+      mayCopy: (nbytes) => governor.mayCopy(nbytes),
       recycler,
       scope: this.#scope,
       clock,
@@ -118,7 +118,7 @@ export class WorkerMemory implements AsyncDisposable {
         logger.warning(`Cannot clean up leftovers of other workers in "${directory}": ${messageOf(error)}`)
       );
       // Create and test the directory only after the clean-up above, which may free space on a full disk.
-      if (settings.directory !== undefined) await makeParent(directory);
+      if (settings.directory !== undefined) makeParent(directory);
     }
     return new WorkerMemory(settings, limit, directory, clock, onLost, governor);
   }
@@ -136,19 +136,12 @@ export class WorkerMemory implements AsyncDisposable {
     return { runningInputBytesLimit: (this.limit || Infinity) * this.#settings.pause / 2 };
   }
 
-  /** Where threads may park large results; undefined if spilling is off. */
-  get parking(): Parking | undefined {
+  /** Where tasks may keep files, if their results are not for the store; undefined if spilling is off. */
+  get disk(): LocalDisk | undefined {
+    const { directory } = this;
     const { maxSpill } = this.#settings;
-    if (this.directory === "") return undefined;
-    return { directory: this.directory, maxBytes: maxSpill === Infinity ? null : maxSpill };
-  }
-
-  /** Returns what passes small inputs to threads through the disk; undefined if spilling is off. */
-  inputParking(): InputParking | undefined {
-    const { store, parking } = this;
-    return parking && store instanceof SpillingStore
-      ? new InputParking(store, parking, this.governor)
-      : undefined;
+    if (directory === "") return undefined;
+    return { directory, maxBytes: maxSpill === Infinity ? null : maxSpill, adoptsFiles: false };
   }
 
   /** Puts the worker under the governor. */

@@ -7,6 +7,7 @@
  */
 
 import type { Serialized } from "../../msgpack/serialized.ts";
+import type { SlicedPayload } from "../../msgpack/sliced_payload.ts";
 import { type PartRange, partSizesOf } from "../../values/parts.ts";
 import { isSize, type Key } from "./field_validators.ts";
 import type { Reference } from "./run_spec.ts";
@@ -15,7 +16,8 @@ import type { Reference } from "./run_spec.ts";
 export type ReportedPart = readonly [rows: number, bytes: number, nbytes: number];
 
 /** Describes the parts of a result that a task has just returned; undefined if it is not in parts. */
-export function reportedParts({ header, frames }: Serialized): ReportedPart[] | undefined { // hot: per task
+// hot: per task
+export function reportedParts({ header, frames }: Serialized | SlicedPayload): ReportedPart[] | undefined {
   return partSizesOf(header)?.map(({ rows, bytes }, i) => [rows, bytes, frames[i]?.byteLength ?? 0]);
 }
 

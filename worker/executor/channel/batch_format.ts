@@ -13,14 +13,20 @@ import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/v8/shared_memory.ts";
-import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/values/payload_kinds.ts";
+import {
+  copiedPayload,
+  headerOfKind,
+  kindOf,
+  PayloadKind,
+  payloadOfKind,
+} from "../../../protocol/values/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import {
   joinSlices,
   type SlicedFrame,
   type SlicedPayload,
 } from "../../../protocol/msgpack/sliced_payload.ts";
-import type { ParkedInputs } from "../executor.ts";
+import type { PackedInputFrame } from "./packed_files.ts";
 
 /** Minimum bytes of a frame that always gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
@@ -76,8 +82,6 @@ export interface PackedExtras {
    * this task.
    */
   readonly spares?: readonly number[];
-  /** Inputs that the thread reads from a file. */
-  readonly parked?: ParkedInputs;
   /** Inputs inlined in the task: the frame that lists their values, and their paths in the arguments. */
   readonly carried?: readonly [place: number, length: number, places: InlinedInputs[1]];
 }
@@ -120,6 +124,8 @@ export interface PackedTasks {
   readonly tasks: readonly PackedTask[];
   /** Ids of large payloads that several tasks use, by value index. An id is stable across batches. */
   readonly reused: ByValueIndex<number>;
+  /** The frames of the payloads that are in files, by value index. Their rows have only their lengths. */
+  readonly files?: ByValueIndex<readonly PackedInputFrame[]> | undefined;
   /** Function bodies that the thread lacks, as flat triples of function index, location and length. */
   readonly bodies: readonly number[];
   /** Functions to forget before running this batch. If one is needed later, its body is sent again. */
@@ -151,7 +157,7 @@ export const OutcomeKind = {
 /**
  * A packed outcome. Times are in microseconds: `start` and `stop` count from the thread's time origin, and
  * the other three are parts of that interval. `name` is the result's type name or the exception text.
- * `detail` is the traceback, or empty.
+ * `detail` is the traceback, the frames of a result that is in files (`packed_files.ts`), or empty.
  */
 export type PackedOutcome = [
   slot: number,
@@ -248,7 +254,7 @@ export class Packer<Large = ArrayBuffer> {
 
   /** Adds the frames of a payload, appends their locations to `row`, and returns the index of the header. */
   payload(payload: Serialized | SlicedPayload, row: (number | string)[]): number { // hot: per task
-    const { frames, header } = payload;
+    const { frames } = payload;
     for (let i = 0; i < frames.length; i++) {
       const frame = frames[i] as Uint8Array | SlicedFrame;
       const place = frame instanceof Uint8Array
@@ -256,8 +262,13 @@ export class Packer<Large = ArrayBuffer> {
         : -this.#buffers.push(this.#sliced(frame));
       row.push(place, frame.byteLength);
     }
+    return this.header(payload);
+  }
+
+  /** Adds the header of a payload, and returns its index. */
+  header(payload: Serialized | SlicedPayload): number { // hot: per task
     const kind = kindOf(payload);
-    return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
+    return kind === undefined ? this.#headers.push(payload.header) - 1 : -1 - kind;
   }
 
   /**
@@ -345,7 +356,12 @@ export function unpackPayload(
     frames.push(place >= 0 || (isOthers && !(hasBody && i === first)) ? view.slice() : view);
   }
   if (header < 0 && frames[0] !== undefined) return payloadOfKind(-1 - header, frames[0]);
-  const found = bytes.headers[header];
-  if (found === undefined) throw new RangeError(`Malformed batch: payload header ${header} is missing`);
-  return new Serialized(found, frames);
+  return new Serialized(headerAt(bytes, header, frames[0]?.length), frames);
+}
+
+/** Returns a payload's header. That of a predefined kind depends on the length of its only frame. */
+export function headerAt(bytes: PackedBytes, index: number, length: number | undefined): SerializedHeader {
+  const found = index < 0 && length !== undefined ? headerOfKind(-1 - index, length) : bytes.headers[index];
+  if (found === undefined) throw new RangeError(`Malformed batch: payload header ${index} is missing`);
+  return found;
 }

@@ -5,7 +5,9 @@
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { type FunctionHash, isSize, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
-import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import { FilePayload } from "../../../runtime/memory/file_frames.ts";
+import { type PackedInputFrame, packInputFrame } from "./packed_files.ts";
+import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
 import type { Programs } from "../programs.ts";
 import type { RunTasks } from "./messages.ts";
@@ -100,7 +102,13 @@ export class TaskPacker<Large> {
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
     const reused: number[] = [];
-    const pack = (payload: Serialized): number => {
+    let files: PackedInputFrame[][] | undefined;
+    const pack = (payload: Serialized | FilePayload): number => {
+      if (payload instanceof FilePayload) {
+        const { frames } = payload;
+        (files ??= [])[values.length] = frames.map(packInputFrame);
+        return values.push([packer.header(payload), 1, ...frames.flatMap((one) => [0, one.byteLength])]) - 1;
+      }
       const isTiny = payload.nbytes < TINY_BYTES;
       let index = isTiny ? undefined : valueIndex.get(payload);
       if (index === undefined) {
@@ -144,7 +152,7 @@ export class TaskPacker<Large> {
       const spares = sendCount === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
-        after !== undefined || spares !== undefined || request.parked !== undefined ||
+        after !== undefined || spares !== undefined ||
         request.skipRule !== undefined || request.rerun === false
       ) {
         task.push(extrasOf(request, isAlone, spares, packer));
@@ -158,13 +166,13 @@ export class TaskPacker<Large> {
     }
     const forgotten = this.#forgotten;
     if (forgotten.length > 0) this.#forgotten = [];
-    const batch: PackedTasks = { functions, values, tasks, reused, bodies, forgotten };
+    const batch: PackedTasks = { functions, values, tasks, reused, files, bodies, forgotten };
     return { op: "run", text: JSON.stringify(batch), bytes: packer.take() };
   }
 }
 
 function extrasOf<Large>(
-  { attempt = 1, timeout = Infinity, traceparent, carried, after, parked, skipRule, rerun }: ExecutionRequest,
+  { attempt = 1, timeout = Infinity, traceparent, carried, after, skipRule, rerun }: ExecutionRequest,
   isAlone: boolean,
   spares: ExecutionRequest["spares"],
   packer: Packer<Large>,
@@ -177,7 +185,6 @@ function extrasOf<Large>(
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
     ...after !== undefined && { after },
-    ...parked !== undefined && { parked },
     ...spares !== undefined && { spares: spares.map((spare) => packer.frame(spare)) },
     ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
   };
@@ -201,7 +208,8 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
 
 /**
  * Unpacks the outcome of a request. `thread` is the number of the thread or process that ran the task, and
- * `timeOrigin` is its time origin, in milliseconds since the epoch.
+ * `timeOrigin` is its time origin, in milliseconds since the epoch. `files` is its result, if that is
+ * in files.
  */
 export function unpackOutcome(
   { key, runId }: ExecutionRequest,
@@ -209,13 +217,16 @@ export function unpackOutcome(
   bytes: PackedBytes,
   timeOrigin: number,
   thread: number,
+  files?: FilePayload,
 ): ExecutionOutcome { // hot: per task
   if (row[1] === OutcomeKind.rescheduled) {
     const skipped = row[5] === "" ? undefined : row[5].split(",").map(Number).filter(isSize);
     return { kind: "rescheduled", key, runId, ...skipped && { skipped } };
   }
   if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
-  const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
+  const payload = files
+    ? new Serialized(files.header, [])
+    : unpackPayload(bytes, row[9], row, 10, Copied.small);
   const start = (timeOrigin + row[2] / 1000) / 1000;
   const stop = (timeOrigin + row[3] / 1000) / 1000;
   const isSelfContained = row[1] === OutcomeKind.selfContained;
@@ -225,6 +236,7 @@ export function unpackOutcome(
       key,
       runId,
       result: payload,
+      files,
       isSelfContained,
       typename: row[4],
       start,

@@ -6,6 +6,8 @@ import { type SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/slice
 import type { TaskRun } from "./task/task_run.ts";
 import type { ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
+import { packResultFrames } from "../channel/packed_files.ts";
+import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
 import { intoSpares, sparesOf } from "./inputs/spare_buffers.ts";
 
@@ -61,7 +63,7 @@ export class OutcomeBatch<Large> {
       start,
       stop,
       typename,
-      "",
+      result instanceof FilePayload ? packResultFrames(result.frames) : "",
       own ?? result,
       called - start,
       waited,
@@ -111,7 +113,9 @@ export class OutcomeBatch<Large> {
       Math.round(serialize * 1000),
       0,
     ];
-    row[9] = this.#packer.payload(payload, row);
+    row[9] = payload instanceof FilePayload
+      ? this.#packer.header(payload)
+      : this.#packer.payload(payload, row);
     if (this.#rows.length === 0) this.#since = stop;
     this.#rows.push(row);
   }

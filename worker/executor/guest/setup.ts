@@ -3,6 +3,7 @@
  */
 
 import { announceMemory } from "../../../runtime/memory/task_memory.ts";
+import { announceFiles } from "../../../runtime/memory/task_files.ts";
 import process from "node:process";
 import { type ClientTask, registerTaskServices } from "../../../runtime/task_client_interface.ts";
 import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
@@ -23,6 +24,7 @@ import { watchImportsBy } from "./programs/import_effects.ts";
 import { findProgramBy } from "./programs/program.ts";
 import { separateEnvironments } from "./programs/program_environment.ts";
 import { ReplacedGlobals } from "./programs/replaced_globals.ts";
+import { RunnerFiles } from "./memory/runner_files.ts";
 import { IoPauses } from "./io_pauses.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/slots.ts";
@@ -129,7 +131,19 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     onAwait(isAwaiting);
   };
   const output = new ConsoleLimit(post);
-  const parts = { ...host, onAwait: noteAwait, pauses, inputs, actorAt, builtins, globals, output, work };
+  const files = new RunnerFiles(settings.disk);
+  const parts = {
+    ...host,
+    onAwait: noteAwait,
+    pauses,
+    inputs,
+    actorAt,
+    builtins,
+    globals,
+    files,
+    output,
+    work,
+  };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   findProgramBy(() => loop.program);
   findTaskContextBy(() => loop.tasks.origin() !== undefined);
@@ -141,7 +155,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     readAheadBytes: () => host.governor.readAheadBytes,
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
     nativeShare() {
-      const { directory, maxBytes = null } = settings.scratch ?? {};
+      const { directory, maxBytes = null } = settings.disk ?? {};
       const diskBytes = maxBytes === null ? undefined : maxBytes / settings.nthreads;
       return { bytes: host.governor.nativeBytes, limit: host.governor.ledger.limit, directory, diskBytes };
     },
@@ -150,6 +164,16 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
       if (run !== undefined) {
         host.governor.makeRoom(run, nbytes, () => ({ text: describe(), totalBytes: nbytes }));
       }
+    },
+  });
+  announceFiles({
+    folder() {
+      const run = caller();
+      return run && files.folderOf(run);
+    },
+    keep(path) {
+      const run = caller();
+      return run && files.keep(run, path);
     },
   });
   const connections = new ProxiedConnections((message) => post({ op: "proxy", message }), pauses);

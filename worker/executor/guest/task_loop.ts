@@ -11,7 +11,6 @@ import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/pro
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import { typenameOf } from "../../../protocol/values/serialize.ts";
-import { bytesText } from "../../../internal/units.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/builtins.ts";
 import { type Program, programOf, programs } from "./programs/program.ts";
 import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
@@ -19,9 +18,9 @@ import { isReschedule, skippedInputsOf } from "../reschedule.ts";
 import { BatchQueue } from "./batch_queue.ts";
 import { ActiveTasks } from "./task/active_tasks.ts";
 import { type Batch, TaskRun } from "./task/task_run.ts";
-import { encodeResult } from "./encode_result.ts";
-import { ParkedResult } from "./memory/parked_result.ts";
-import { sparesOf } from "./inputs/spare_buffers.ts";
+import { encodeResult, readResult } from "./encode_result.ts";
+import type { RunnerFiles } from "./memory/runner_files.ts";
+import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import { MEASURE_MS } from "./memory/thread_governor.ts";
 import { shareCapturedBy } from "./functions/closure_function.ts";
 import { callImportedBy, classesOf, inputUseOfFunction } from "./functions/load_function.ts";
@@ -74,11 +73,11 @@ const SETTLE_TURNS = 32;
 const now = performance.now.bind(performance);
 
 /** A task whose function returned at the time `ended`, and whose result is on disk. */
-interface Parked {
+interface Written {
   readonly run: TaskRun;
   readonly ended: number;
   readonly typename: string;
-  readonly result: ParkedResult;
+  readonly result: FilePayload;
 }
 
 /** Dependencies of a {@linkcode TaskLoop}. */
@@ -103,6 +102,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly builtins: Builtins;
   /** Keeps each program's replaced globals from the others. */
   readonly globals: ReplacedGlobals;
+  /** Keeps the files of tasks. */
+  readonly files: RunnerFiles;
   /** Holds back console output, which must be reported before the outcomes. */
   readonly output: { flush(): void };
   /** Tracks the work that tasks leave pending. */
@@ -157,7 +158,7 @@ export class TaskLoop<Large> {
   /** Whether a task has ended since the governor was last asked to collect. */
   #hasEnded = false;
   /** Tasks that have returned, and whose results are on disk until the next turn. */
-  readonly #parked: Parked[] = [];
+  readonly #written: Written[] = [];
 
   /** Creates an idle loop, and defines the globals of the stop checks. */
   constructor(parts: TaskLoopParts<Large>) {
@@ -213,13 +214,13 @@ export class TaskLoop<Large> {
 
   #take({ text, bytes }: RunTasks): void {
     const packed = JSON.parse(text) as PackedTasks;
-    const { functions, values, reused, tasks, bodies, forgotten } = packed;
+    const { functions, values, reused, files, tasks, bodies, forgotten } = packed;
     for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;
       this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
-    const batch: Batch = { bytes, values, reused };
+    const batch: Batch = { bytes, values, reused, files };
     if (this.#next > 0) { // drop finished tasks, or a thread that is never idle would retain them
       this.#queue = this.#queue.slice(this.#next);
       this.#next = 0;
@@ -255,11 +256,11 @@ export class TaskLoop<Large> {
     this.#parts.governor.ledger.setBusy(true);
     this.tasks.noteTurn();
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
-    this.#unparkAll();
+    this.#reportWritten();
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isScheduled = false;
-    if (this.#parked.length > 0) this.#runSoon();
+    if (this.#written.length > 0) this.#runSoon();
     else if (this.tasks.awaited.size > 0) this.#flushLater();
     else this.#onIdle();
   }
@@ -287,7 +288,7 @@ export class TaskLoop<Large> {
     let time = now();
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const run = this.#queue[this.#next] as TaskRun;
-      if (this.#parked.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(run))) break;
+      if (this.#written.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(run))) break;
       if (run.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
       if (run.program !== this.#program && !this.#turnTo(run.program)) break;
       this.#next++;
@@ -519,28 +520,24 @@ export class TaskLoop<Large> {
     const result = classes === undefined
       ? encodeResult(run, value, this.#parts)
       : classes.encoding(() => encodeResult(run, value, this.#parts));
-    if (!(result instanceof ParkedResult)) return this.#report(run, ended, typenameOf(value), result);
+    if (!(result instanceof FilePayload)) return this.#report(run, ended, typenameOf(value), result);
     // Finish in the next turn, when no stack frame or promise refers to the value.
-    this.#parked.push({ run, ended, typename: typenameOf(value), result });
+    this.#written.push({ run, ended, typename: typenameOf(value), result });
     this.tasks.current = undefined;
     this.tasks.noteRunner();
   }
 
-  #unparkAll(): void {
-    while (this.#parked.length > 0) this.#unpark(this.#parked.shift() as Parked);
-  }
-
-  #unpark({ run, ended, typename, result }: Parked): void {
-    using parked = result;
-    const { governor } = this.#parts;
-    try {
-      governor.afterParking();
-      const { nbytes } = parked;
-      const describe = () => ({ text: `its result has ${bytesText(nbytes)}`, totalBytes: nbytes });
-      const read = parked.read(sparesOf(run) ?? [], (needed) => governor.makeRoom(run, needed, describe));
-      this.#report(run, ended, typename, read);
-    } catch (error) {
-      this.#fail(run, error);
+  /** Reports the results that are on disk, after freeing their originals if memory is short. */
+  #reportWritten(): void {
+    const { governor, files } = this.#parts;
+    while (this.#written.length > 0) {
+      const { run, ended, typename, result } = this.#written.shift() as Written;
+      try {
+        if (!governor.mayCopy(run.files?.written ?? 0)) governor.afterWriting();
+        this.#report(run, ended, typename, files.areAdopted ? result : readResult(run, result, governor));
+      } catch (error) {
+        this.#fail(run, error);
+      }
     }
   }
 
@@ -549,6 +546,7 @@ export class TaskLoop<Large> {
     const stop = now();
     run.fn?.ran(stop - run.start);
     this.#outcomes.success(run, ended, stop, typename, result);
+    if (run.files !== undefined && result instanceof FilePayload) this.#parts.files.release(run, result);
     this.#series?.noteResult(run.key, result.nbytes);
     this.#end(run);
     if (this.#outcomes.hasLarge) this.flush(); // before the task's code can modify the result
@@ -603,6 +601,7 @@ export class TaskLoop<Large> {
   #end(run: TaskRun, error?: unknown): void {
     this.#spans?.end(run, error);
     Atomics.store(this.#slots.states, run.slot, SlotState.finished);
+    if (run.files !== undefined) this.#parts.files.release(run);
     run.end();
     this.#parts.work.noteEnded(run, error !== undefined);
     // An actor's reply is not held: leftover code could block the thread, and the call can't be repeated.
@@ -637,7 +636,7 @@ export class TaskLoop<Large> {
     // Deferred, so that the running task's outcome is reported first.
     setImmediate(() => {
       try {
-        this.#unparkAll();
+        this.#reportWritten();
         this.flush();
       } finally {
         this.#parts.post({ op: "unusable", reason, functionHash });

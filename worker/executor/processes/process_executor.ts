@@ -14,6 +14,7 @@ import { grantedTo, type RequestedPermissions } from "../../../protocol/messages
 import type { ExecutionRequest, ExecutorOptions, ProcessUsage } from "../executor.ts";
 import { failureOf } from "../failure_and_output_reports.ts";
 import { type RunnerHost, SupervisedExecutor } from "../runners/supervised_executor.ts";
+import { sharesFiles } from "../runners/runner_folder.ts";
 import type { RunnerEvent } from "../supervisor/events.ts";
 import { type Runner, Task } from "../supervisor/records.ts";
 import { heapMibOf, type Sandbox, settingsOf } from "../task_settings.ts";
@@ -77,7 +78,7 @@ export class ProcessExecutor extends SupervisedExecutor<TaskProcess> {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       memoryBytes: options.memoryBytes ?? 0,
-      settings: { ...settingsOf(options), parking: undefined }, // results are piped, not copied
+      settings: settingsOf(options),
     };
     const isChosen = options.permissions !== undefined;
     this.#default = { name: permissionsText(permissions), permissions, byClient: false, isChosen };
@@ -104,6 +105,10 @@ export class ProcessExecutor extends SupervisedExecutor<TaskProcess> {
   get readablePaths(): readonly string[] | undefined {
     const { read = [] } = this.#default.permissions;
     return read === true ? undefined : read;
+  }
+
+  readsFiles(permissions: RequestedPermissions | null): boolean {
+    return permissions === null && sharesFiles(this.#default);
   }
 
   /** Ids of the processes. */

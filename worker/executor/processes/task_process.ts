@@ -84,7 +84,7 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     );
     this.#maxMemory = maxMemory(options.memoryBytes);
     this.#frames = new PipedFrames(keptBytesOf(options.memoryBytes));
-    this.#child = launch(options, sandbox);
+    this.#child = launch({ ...options, settings: { ...options.settings, disk: this.folder?.disk } }, sandbox);
     this.#pipes = new Pipes(this.#child, {
       // Tasks can write to the same pipe, so every report is validated.
       read: (given) => this.#read(reportFrom(given)),
@@ -217,7 +217,7 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     if (report.op === "outcomes") {
       const batch: Outcomes = { slots: [], outcomes: [] };
       this.unpack(outcomesFrom(report.text), report.bytes, batch);
-      return () => this.send({ op: "outcomes", slots: batch.slots, outcomes: batch.outcomes });
+      return () => this.sendOutcomes(batch);
     }
     if (report.op !== "calls" && report.op !== "calls-dropped") return () => this.#onReport(report);
     this.calls.handle(report);

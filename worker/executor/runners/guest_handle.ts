@@ -4,7 +4,8 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { CallServer } from "../channel/actor_calls.ts";
-import { OutcomeKind, type PackedBytes, type PackedOutcome } from "../channel/batch_format.ts";
+import { FilePayload } from "../../../runtime/memory/file_frames.ts";
+import { headerAt, OutcomeKind, type PackedBytes, type PackedOutcome } from "../channel/batch_format.ts";
 import type { SamplerReport, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { type TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import {
@@ -20,12 +21,16 @@ import { logFromTask } from "../failure_and_output_reports.ts";
 import { Tenancy } from "../programs.ts";
 import type { Exit, Outcomes } from "../supervisor/events.ts";
 import type { Runner, Task } from "../supervisor/records.ts";
+import { RunnerFolder, sharesFiles } from "./runner_folder.ts";
 import type { RunnerHost } from "./supervised_executor.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
-/** The executor's options that concern what tasks do: their connections, actor calls, output and reports. */
-export type GuestOptions = Pick<ExecutorOptions, "startProxy" | "callActor" | "onConsole" | "onTaskReport">;
+/** The executor's options that concern what tasks do: their connections, calls, output, reports and files. */
+export type GuestOptions = Pick<
+  ExecutorOptions,
+  "startProxy" | "callActor" | "onConsole" | "onTaskReport" | "disk"
+>;
 
 /** A command that carries no frames. */
 export type ControlCommand = Exclude<ThreadCommand, { op: "run" | "calls" }>;
@@ -38,6 +43,8 @@ export abstract class GuestHandle<Large> {
   protected readonly send: RunnerHost["send"];
   protected abstract readonly packer: TaskPacker<Large>;
   protected abstract readonly calls: CallServer<Large>;
+  /** Has the files of its tasks; undefined if they can have none. */
+  protected readonly folder: RunnerFolder | undefined;
   /** The runner's time origin, on this thread's `performance.now()` clock. */
   protected zeroAt = 0;
   /** Why the runner must end, as a clause for an error message. */
@@ -64,6 +71,8 @@ export abstract class GuestHandle<Large> {
     this.#onPendingWork = onPendingWork;
     this.#options = options;
     this.#sandbox = sandbox;
+    this.folder = options.disk &&
+      new RunnerFolder(options.disk, sandbox === undefined || sharesFiles(sandbox));
   }
 
   protected abstract post(command: ControlCommand): void;
@@ -94,9 +103,23 @@ export abstract class GuestHandle<Large> {
     for (let i = 0; i < rows.length; i++) { // hot: per task
       const row = rows[i] as PackedOutcome;
       const task = row[1] === OutcomeKind.skipped ? undefined : runner.inSlot(row[0]);
-      batch.outcomes.push(task && unpackOutcome(task.request, row, bytes, zeroTime, runner.number));
+      const files = row[1] === OutcomeKind.success && row[5] !== "" ? this.#filesOf(row, bytes) : undefined;
+      batch.outcomes.push(task && unpackOutcome(task.request, row, bytes, zeroTime, runner.number, files));
       batch.slots.push(row[0]);
     }
+  }
+
+  #filesOf(row: PackedOutcome, bytes: PackedBytes): FilePayload {
+    if (this.folder === undefined) throw new TypeError("Malformed batch: a result can't have files here");
+    const frames = this.folder.framesOf(row[5]);
+    const length = frames.length === 1 ? frames[0]?.byteLength : undefined;
+    return new FilePayload(headerAt(bytes, row[9], length), frames);
+  }
+
+  /** Passes outcomes to the supervisor, which reports those that are still wanted. */
+  protected sendOutcomes({ slots, outcomes }: Outcomes): void { // hot: per batch
+    this.send({ op: "outcomes", slots, outcomes });
+    this.folder?.sweep();
   }
 
   /** Handles the reports that mean the same from a thread and from a process. */
@@ -138,6 +161,7 @@ export abstract class GuestHandle<Large> {
   /** Tells the supervisor that the runner has exited. */
   protected onExit({ reason, states, mayBeOlder }: Pick<Exit, "reason" | "states" | "mayBeOlder">): void {
     this.disconnect();
+    this.folder?.remove();
     const notes = ["A thread or process ended, and its samples are lost"];
     this.onSamplerReport?.({ op: "sampled", sampled: { calls: [], notes } });
     const { culprit, functionHash } = this;

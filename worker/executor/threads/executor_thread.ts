@@ -86,7 +86,10 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
       large: movable,
       post: (part) => this.#channel.post(part, transferList(part.bytes)),
     }, options.callActor);
-    const launched = launchThread(options.entry, options.heapMib, options.settings);
+    const launched = launchThread(options.entry, options.heapMib, {
+      ...options.settings,
+      disk: this.folder?.disk,
+    });
     this.#worker = launched.worker;
     this.#port = launched.port;
     this.#slots = launched.slots;
@@ -262,7 +265,7 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
         processLedger.noteDropped(args instanceof Uint8Array ? args.byteLength : args.nbytes);
       }
     }
-    this.send({ op: "outcomes", slots, outcomes });
+    this.sendOutcomes({ slots, outcomes });
   }
 
   #endIfDone(): void {

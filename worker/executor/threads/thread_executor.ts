@@ -71,6 +71,10 @@ export class ThreadExecutor extends SupervisedExecutor<ExecutorThread> {
     return new ExecutorThread(host, this.#options);
   }
 
+  readsFiles(): boolean {
+    return true;
+  }
+
   replaceIdle(): boolean {
     const used = this.supervisor.runners.filter(({ isIdle, taskCount }) => isIdle && taskCount > 0);
     for (const runner of used) this.sendFrom(runner, { op: "spent", isUrgent: true });

@@ -20,7 +20,8 @@ import {
 } from "../../../../protocol/values/serialize.ts";
 import type { Batch, TaskRun } from "../task/task_run.ts";
 import { largeAsciiIn } from "./large_strings.ts";
-import { readParked } from "../memory/parked_inputs.ts";
+import { type PackedInputFrame, unpackInputFrame } from "../../channel/packed_files.ts";
+import { PARTS_SERIALIZER, partsFromFrames } from "../../../../protocol/values/parts.ts";
 import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";
 import {
   Copied,
@@ -69,7 +70,6 @@ export function functionOf(run: TaskRun): TaskFunction {
 export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] { // hot: per task
   const { inputs, actorAt, governor } = parts;
   const [, , , place, length, references, dependencies, extras] = run.task;
-  if (extras?.parked !== undefined) readParked(run, extras.parked, governor);
   const { batch } = run;
   if (length < 0) makeRoomFor(run, valueAt(batch, place), governor);
   const given = length < 0 ? unpackOwn(batch, valueAt(batch, place)) : frameView(batch.bytes, place, length);
@@ -87,6 +87,8 @@ export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] {
     }
     const index = dependencies[position] as number;
     const row = valueAt(batch, index);
+    const inFiles = batch.files?.at(index);
+    if (inFiles) return decodeFromFiles(run, row, inFiles, governor);
     const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
     if (isSmall) return decodeOwn(batch, row, isRepeat);
     use ??= inputs.useFor(inputUseOfFunction(functionOf(run)), hasActor);
@@ -101,6 +103,26 @@ export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] {
     return inputs.get(run, use, { number, hasViews, decode, payload: () => unpack(batch, row, Copied.all) });
   });
   return args;
+}
+
+/** Decodes an input that is in the worker's files. Parts stay there, until the task asks for their bytes. */
+function decodeFromFiles(
+  run: TaskRun,
+  row: PackedValue,
+  packed: readonly PackedInputFrame[],
+  governor: ThreadGovernor,
+): unknown {
+  const { batch, task } = run;
+  const frames = packed.map(unpackInputFrame);
+  const header = batch.bytes.headers[row[0]];
+  if (header?.["serializer"] === PARTS_SERIALIZER) return partsFromFrames(header, frames);
+  governor.makeRoom(run, sizeOf(row), () => {
+    const totalBytes = sum(task[6], (index) => sizeOf(valueAt(batch, index)));
+    return { text: `it needs its own copy of ${bytesText(totalBytes)} of inputs`, totalBytes };
+  });
+  const buffers = frames.map((frame) => frame.readInto(new Uint8Array(frame.byteLength)).buffer);
+  const own: PackedValue = [row[0], 1, ...frames.flatMap(({ byteLength }, i) => [-1 - i, byteLength])];
+  return decodeOwn({ ...batch, bytes: { ...batch.bytes, buffers } }, own, false);
 }
 
 /** Waits for room for a task's own copy of a payload. */

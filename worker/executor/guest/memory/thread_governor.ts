@@ -171,7 +171,7 @@ export class ThreadGovernor {
   }
 
   /** Frees a result that was written to disk. `malloc` keeps the memory of small buffers until a trim. */
-  afterParking(): void {
+  afterWriting(): void {
     const before = memoryUsage();
     collectGarbageSync();
     const goal = before.rss - (before.external - memoryUsage().external) / 2;

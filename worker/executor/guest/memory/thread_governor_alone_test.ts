@@ -4,7 +4,8 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { systemClock } from "../../../../internal/async/clock.ts";
 import { processLedger } from "../../../../runtime/memory/ledger.ts";
 import { PATIENCE_MS } from "../../../../runtime/memory/policy.ts";
-import { sharedMemory } from "../../../../internal/v8/shared_memory.ts";
+import { crc32 } from "node:zlib";
+import { filesIn } from "../../../../tests/support/worker/file_cluster.ts";
 import { deserializeValue } from "../../../../protocol/values/serialize.ts";
 import { failure, Harness, success } from "../../../../tests/support/worker/executor_harness.ts";
 import { pollUntil } from "../../../../tests/support/poll.ts";
@@ -67,7 +68,9 @@ Deno.test("ThreadGovernor waits for a slow disk, and refuses the task if that di
 });
 
 Deno.test("A task fails if its result fits neither in memory twice nor on disk", async () => {
-  await using noDisk = await Harness.start({ parking: { directory: "/dev/null/missing", maxBytes: null } });
+  await using noDisk = await Harness.start({
+    disk: { directory: "/dev/null/missing", maxBytes: null, adoptsFiles: false },
+  });
   await using strings = await Harness.start();
   using _full = fullProcess(1);
   const failures = [noDisk.fail(() => new Uint8Array(40e6)), strings.fail(() => "x".repeat(40e6))];
@@ -77,15 +80,17 @@ Deno.test("A task fails if its result fits neither in memory twice nor on disk",
 });
 
 Deno.test("A thread that is replaced first reports the result that it has on disk, and leaves no file", async () => {
-  const directory = await Deno.makeTempDir({ prefix: "dask-parking-" });
-  await using harness = await Harness.start({ parking: { directory, maxBytes: null } });
+  const directory = await Deno.makeTempDir({ prefix: "dask-result-" });
+  await using harness = await Harness.start({ disk: { directory, maxBytes: null, adoptsFiles: false } });
   using _full = fullProcess(Infinity);
   const result = await harness.run(() => {
     Array.prototype.flat = () => [];
     return new Uint8Array(40e6).fill(7);
   }) as Uint8Array;
   assertEquals([result.length, result[0], result.at(-1)], [40e6, 7, 7]);
-  await Deno.remove(directory); // fails unless it is empty
+  await harness.executor.close();
+  await Deno.remove(`${directory}/dask-scratch-space`); // fails unless it is empty
+  await Deno.remove(directory);
 });
 
 Deno.test("ThreadGovernor refuses no task before the main thread has collected its garbage", async () => {
@@ -100,14 +105,14 @@ Deno.test("ThreadGovernor refuses no task before the main thread has collected i
   assertMatch(failure(await harness.outcome(key)).exceptionText, /own copy of 9.5 MiB/);
 });
 
-Deno.test("A result that is on disk needs no room if the worker has lent a buffer for it", async () => {
-  const directory = await Deno.makeTempDir({ prefix: "dask-parking-" });
-  await using harness = await Harness.start({ parking: { directory, maxBytes: null } });
-  const spare = sharedMemory(40e6).fill(9);
+Deno.test("A result that is on disk needs no room if the worker adopts files, and goes if the worker leaves it", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "dask-result-" });
+  await using harness = await Harness.start({ disk: { directory, maxBytes: null, adoptsFiles: true } });
   using _full = fullProcess(1);
-  const request = { ...harness.request(() => new Uint8Array(40e6).fill(7), []), spares: [spare] };
+  const request = harness.request(() => new Uint8Array(40e6).fill(7), []);
   harness.executor.execute([request]);
-  const result = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array;
-  assertEquals([result.length, result.at(-1), spare.at(-1)], [40e6, 7, 7]);
-  await Deno.remove(directory);
+  const { files } = success(await harness.outcome(request.key));
+  assertEquals(files?.frames.map(({ crc }) => crc), [crc32(new Uint8Array(40e6).fill(7))]);
+  assertEquals(filesIn(directory).size, 0);
+  await Deno.remove(directory, { recursive: true });
 });

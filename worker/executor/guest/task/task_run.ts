@@ -8,6 +8,7 @@ import { findTaskServices } from "../../../../runtime/task_client_interface.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import { passOnWait } from "../../retry_after.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
+import type { FrameFile } from "../../../../runtime/memory/file_frames.ts";
 import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
 import { type Slots, StopRequest } from "../../channel/slots.ts";
 import type { TaskSettings } from "../../task_settings.ts";
@@ -31,6 +32,8 @@ export interface Batch {
   readonly values: readonly PackedValue[];
   /** Ids of the payloads that other tasks use too, by value index. */
   readonly reused: PackedTasks["reused"];
+  /** The frames of the payloads that are in files, by value index. */
+  readonly files?: PackedTasks["files"];
 }
 
 const NO_BATCH: Batch = {
@@ -45,6 +48,16 @@ export interface ViewedInput {
   readonly position: number;
   /** Checksum of the result's memory before the task ran; 0 unless the worker's `validate` setting is on. */
   readonly checksum: number;
+}
+
+/** What a running task has on disk. */
+export interface RunFiles {
+  /** Its own folder, for temporary files. */
+  folder?: string;
+  /** The files that can be part of its result. */
+  readonly kept: Set<FrameFile>;
+  /** Bytes of its result that were written from memory. */
+  written?: number;
 }
 
 /** One run of a task, from the moment that this thread receives it. */
@@ -75,6 +88,8 @@ export class TaskRun {
   isEnded = false;
   /** The stored results of which the task has views, by buffer. */
   viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
+  /** Its files, if it has made any. */
+  files: RunFiles | undefined = undefined;
   /** Whether a stop check has thrown in this task. */
   wasInterrupted = false;
   /** Promises for the task's stop and end. Set only if the task has a client, or has called an actor. */

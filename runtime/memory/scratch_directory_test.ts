@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { makeWorkFolder, removeStaleDirectories } from "./scratch_directory.ts";
 
 /** A temporary directory that is deleted on disposal. */
@@ -14,10 +14,12 @@ class Fixture extends AsyncDisposableStack {
 /** Makes a directory that this process cannot write to, as if it were another user's; works even as root. */
 function othersFolder(path: string): Disposable {
   Deno.mkdirSync(path);
-  const { open } = Deno;
-  const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
-  Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
-  return { [Symbol.dispose]: () => void Object.assign(Deno, { open }) };
+  const { openSync } = Deno;
+  Deno.openSync = (file, options) => {
+    if (`${file}`.startsWith(`${path}/`)) throw new Deno.errors.PermissionDenied("Permission denied");
+    return openSync(file, options);
+  };
+  return { [Symbol.dispose]: () => void Object.assign(Deno, { openSync }) };
 }
 
 Deno.test({
@@ -27,7 +29,7 @@ Deno.test({
     await using fixture = new Fixture();
     using _shared = othersFolder(`${fixture.parent}/dask-scratch-space`);
     const own = `${fixture.parent}/dask-scratch-space-${Deno.uid()}`;
-    await using folder = await makeWorkFolder(fixture.parent);
+    using folder = makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${own}/`), folder.path);
     await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
     await removeStaleDirectories(fixture.parent);
@@ -43,7 +45,7 @@ Deno.test({
     const secret = `${fixture.parent}/secret`;
     await Deno.mkdir(secret, { mode: 0o700 });
     await Deno.symlink(secret, `${fixture.parent}/dask-scratch-space`);
-    await using _folder = await makeWorkFolder(fixture.parent);
+    using _folder = makeWorkFolder(fixture.parent);
     assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
   },
 });
@@ -53,17 +55,19 @@ Deno.test({
   ignore: Deno.build.os === "windows",
   async fn() {
     await using fixture = new Fixture();
-    await using _folder = await makeWorkFolder(`${fixture.parent}/new`);
+    using _folder = makeWorkFolder(`${fixture.parent}/new`);
     assertEquals(((await Deno.stat(`${fixture.parent}/new/dask-scratch-space`)).mode ?? 0) & 0o777, 0o700);
   },
 });
 
 Deno.test("makeWorkFolder works on a file system without locks, and its directory is not removed as a leftover", async () => {
   await using fixture = new Fixture();
-  const { lock } = Deno.FsFile.prototype;
-  Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
-  fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
-  await using folder = await makeWorkFolder(fixture.parent);
+  const { lockSync } = Deno.FsFile.prototype;
+  Deno.FsFile.prototype.lockSync = () => {
+    throw new Error("Function not implemented (os error 38)");
+  };
+  fixture.defer(() => void (Deno.FsFile.prototype.lockSync = lockSync));
+  using folder = makeWorkFolder(fixture.parent);
   await removeStaleDirectories(fixture.parent); // as from a machine that has locks
   assert((await Deno.stat(folder.path)).isDirectory);
 });
@@ -79,10 +83,10 @@ Deno.test({
     };
     await removeStaleDirectories(fixture.parent); // as an earlier worker does at start-up
     await plant("dask-scratch-space");
-    await using folder = await makeWorkFolder(fixture.parent);
+    using folder = makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
     await plant("dask-scratch-space-0");
-    await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
+    assertThrows(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
     const bait = `${fixture.parent}/dask-scratch-space-0/worker-bait.lock`;
     await Deno.writeTextFile(bait, "");
     await removeStaleDirectories(fixture.parent);
@@ -98,13 +102,13 @@ Deno.test({
     const shared = `${fixture.parent}/dask-scratch-space`;
     await Deno.mkdir(shared);
     await Deno.chown(shared, 12345, null);
-    const { stat } = Deno;
-    fixture.defer(() => void (Deno.stat = stat));
-    Deno.stat = async (path) => {
-      if (`${path}`.startsWith(`${shared}/`)) await Deno.chown(path, 12345, null);
-      return await stat(path);
+    const { statSync } = Deno;
+    fixture.defer(() => void (Deno.statSync = statSync));
+    Deno.statSync = (path) => {
+      if (`${path}`.startsWith(`${shared}/`)) Deno.chownSync(path, 12345, null);
+      return statSync(path);
     };
-    await using folder = await makeWorkFolder(fixture.parent);
+    using folder = makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${shared}-0/`), folder.path);
   },
 });
@@ -114,11 +118,11 @@ Deno.test("removeStaleDirectories opens nothing in a directory whose owner delet
   const shared = `${fixture.parent}/dask-scratch-space`;
   await Deno.mkdir(shared);
   await Deno.writeTextFile(`${shared}/worker-bait.lock`, "");
-  const { remove } = Deno;
-  fixture.defer(() => void (Deno.remove = remove));
-  Deno.remove = async (path, options) => {
-    if (`${path}`.startsWith(`${shared}/probe-`)) await remove(path);
-    await remove(path, options);
+  const { removeSync } = Deno;
+  fixture.defer(() => void (Deno.removeSync = removeSync));
+  Deno.removeSync = (path, options) => {
+    if (`${path}`.startsWith(`${shared}/probe-`)) removeSync(path);
+    removeSync(path, options);
   };
   await removeStaleDirectories(fixture.parent);
   assert((await Deno.stat(`${shared}/worker-bait.lock`)).isFile);
@@ -133,7 +137,7 @@ Deno.test({
     using _shared = othersFolder(shared);
     await Deno.remove(shared);
     await Deno.symlink(`${fixture.parent}/hidden`, shared); // `mkdir` does not accept it as a directory
-    await using folder = await makeWorkFolder(fixture.parent);
+    using folder = makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${shared}-${Deno.uid()}/`), folder.path);
   },
 });

@@ -4,50 +4,41 @@ import { systemClock } from "../../internal/async/clock.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
+import { FilePayload } from "../../runtime/memory/file_frames.ts";
 import { Harness, success } from "../../tests/support/worker/executor_harness.ts";
-import { pollUntil } from "../../tests/support/poll.ts";
-import { InputParking } from "./input_parking.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 
-Deno.test("InputParking gives a thread inputs of all kinds through a file, whether spilled or not", async () => {
-  const directory = await Deno.makeTempDir({ prefix: "dask-parking-" });
+Deno.test("SpillingStore gives a thread small inputs of all kinds in files, if it has no room to copy them", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   const scope = new AsyncTaskGroup();
   const store = new SpillingStore({
-    ...{ target: 2e5, maxSpill: Infinity, scope, clock: systemClock, onLost() {} },
-    openFolder: () => SpillFolder.create(directory),
+    ...{ target: 2e6, maxSpill: Infinity, scope, clock: systemClock, onLost() {}, mayCopy: () => false },
+    openFolder: () => new SpillFolder(directory, "lz4"),
   });
   const kinds = (i: number) => [
-    ...[
-      i,
-      `text ${i}`.repeat(99),
-      new Float64Array(i).fill(i),
-      new Uint8Array(0),
-      new Map([[i, new Date(i)]]),
-    ],
-    ...[{ a: new Uint8Array(2000).fill(i), b: new Int16Array(999).fill(i) }, new Uint8Array(7e4).fill(i)],
+    ...[i, new Uint8Array(0), new Uint8Array(7e4).fill(i)], // too small to spill, and large enough to share
+    ...[`text ${i}`.repeat(4000), new Float64Array(40 + i).fill(i), new Map([[i, "x".repeat(999)]])],
+    { a: new Uint8Array(2000).fill(i), b: new Int16Array(999).fill(i) },
   ];
   const values = Array.from({ length: 80 }, (_, i) => kinds(i)).flat();
   const keys = values.map((_, i) => `x-${i}` as Key);
   keys.forEach((key, i) => store.set(key, serializeValue(values[i])));
   await scope.idle();
   {
-    using held = await new InputParking(store, { directory, maxBytes: null }, { mayCopy: () => false }).take(
-      keys,
-    );
-    assert(held.parked !== undefined);
-    assertEquals(held.values.filter(([, { nbytes }]) => nbytes > 0).length, 80, "only large ones are held");
+    using held = await store.takeInPlace(keys);
+    assertEquals(held.values.filter(([, value]) => value instanceof FilePayload).length, 4 * 80);
+    for (const key of keys) store.delete(key); // the files are held
     await using harness = await Harness.start();
     for (let run = 0; run < 2; run++) { // a task can be sent again
       const references = keys.map((key, i) => [key, 0, i] as const);
       const request = harness.request((all: unknown) => all, [keys.map(() => null)], { references });
-      harness.executor.execute([{ ...request, dependencies: held.values, parked: held.parked }]);
+      harness.executor.execute([{ ...request, dependencies: held.values }]);
       assert(isDeepStrictEqual(deserializeValue(success(await harness.outcome(request.key)).result), values));
     }
   }
   await scope.close();
   await store[Symbol.asyncDispose]();
-  const files = () => [...Deno.readDirSync(`${directory}/dask-scratch-space`)].length;
-  await pollUntil(() => files() === 0);
+  assertEquals([...Deno.readDirSync(`${directory}/dask-scratch-space`)], []);
   await Deno.remove(directory, { recursive: true });
 });

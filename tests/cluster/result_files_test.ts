@@ -1,0 +1,135 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Client, Config, Scheduler, wait, Worker, type WorkerOptions } from "../../mod.ts";
+import { pollUntil } from "../support/poll.ts";
+import { call, filesIn, range } from "../support/worker/file_cluster.ts";
+
+/** A cluster whose workers each have a local directory of their own. */
+class Fixture extends AsyncDisposableStack {
+  readonly #root = this.adopt(Deno.makeTempDirSync(), (path) => Deno.remove(path, { recursive: true }));
+  #scheduler!: Scheduler;
+  client!: Client;
+
+  static async start(): Promise<Fixture> {
+    const self = new Fixture();
+    self.#scheduler = self.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
+    self.client = self.use(await Client.connect(self.#scheduler.address));
+    return self;
+  }
+
+  async addWorker(name: string, options: WorkerOptions = {}, memory: Record<string, unknown> = {}) {
+    const settings = Object.entries({ spill: false, pause: false, ...memory })
+      .map(([name, value]) => [`distributed.worker.memory.${name}`, value]);
+    const config = new Config().with(Object.fromEntries(settings), "a test");
+    const own = { name, nthreads: 1, memoryLimit: "1GB", localDirectory: this.path(name), config };
+    return this.use(await Worker.start(this.#scheduler.address, { ...own, ...options }));
+  }
+
+  /** Closes the client first: it would wait for the results that closing workers lose. */
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await this.client.close();
+    await this.disposeAsync();
+  }
+
+  path(name: string): string {
+    return `${this.#root}/${name}`;
+  }
+
+  sizes(name: string): number[] {
+    return [...filesIn(this.path(name)).values()].sort((a, b) => a - b);
+  }
+}
+
+const SIZES = [100_000, 0, 2_500_000, 70_000];
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`a worker with ${executor} adopts a task's files, reads them in place, and deletes them with the key`, async () => {
+    await using cluster = await Fixture.start();
+    const worker = await cluster.addWorker("a", { executor });
+    const { client } = cluster;
+    const parts = call(client, "a", "write", SIZES, 10);
+    const read = await call(client, "a", "read", range(parts, 2, 4)).result();
+    assertEquals(read, [[2_500_000, 12, true], [70_000, 13, true]]);
+    assertEquals(cluster.sizes("a"), [70_000, 100_000, 2_500_000]);
+
+    const reversed = call(client, "a", "reverse", parts); // has copies, which outlive the originals
+    await wait([reversed]);
+    parts.release();
+    await pollUntil(() => cluster.sizes("a").length === 1);
+    assertEquals(await call(client, "a", "read", range(reversed, 0, 1)).result(), [[70_000, 13, false]]);
+    reversed.release();
+    await pollUntil(() => cluster.sizes("a").length === 0);
+    await client.close();
+    await worker.close();
+    assertEquals([...Deno.readDirSync(`${cluster.path("a")}/dask-scratch-space`)], []);
+  });
+
+  Deno.test(`a task in ${executor} leaves no file if it fails, returns none, is cancelled or is killed`, async () => {
+    await using cluster = await Fixture.start();
+    await cluster.addWorker("a", { executor });
+    const { client } = cluster;
+    for (const how of ["return", "throw", "exit"]) {
+      await call(client, "a", "abandon", how).exception();
+      assertEquals(cluster.sizes("a"), [], how);
+    }
+    for (const how of ["wait", "block"]) {
+      const task = call(client, "a", "abandon", how);
+      await pollUntil(() => cluster.sizes("a").length === 3);
+      await task.cancel();
+      await pollUntil(() => cluster.sizes("a").length === 0);
+    }
+  });
+}
+
+Deno.test("a lost or corrupt file loses only its own result, which is computed again", async () => {
+  await using cluster = await Fixture.start();
+  await Promise.all([cluster.addWorker("a"), cluster.addWorker("b")]);
+  const { client } = cluster;
+  await wait([call(client, "a", "write", [111_111], 1)]);
+  const [bystander] = filesIn(cluster.path("a")).keys();
+  const damages = [
+    (path: string) => Deno.removeSync(path),
+    (path: string) => Deno.truncateSync(path, 2e6),
+    (path: string) => Deno.writeFileSync(path, new Uint8Array(2_500_000)),
+  ];
+  for (const reader of ["a", "b"]) {
+    for (const damage of damages) {
+      const parts = call(client, "a", "write", SIZES, 10);
+      await wait([parts]);
+      damage([...filesIn(cluster.path("a"))].find(([, size]) => size === 2_500_000)?.[0] ?? "");
+      const read = await call(client, reader, "read", range(parts, 2, 3)).result() as number[][];
+      assertEquals(read.map((row) => row.slice(0, 2)), [[2_500_000, 12]]);
+      parts.release();
+      await pollUntil(() => cluster.sizes("a").length === 1 && cluster.sizes("b").length === 0);
+    }
+  }
+  assertEquals([...filesIn(cluster.path("a")).keys()], [bystander]);
+});
+
+Deno.test("parts stay in memory beyond max-spill, in a sandbox, and if they are small", async () => {
+  await using cluster = await Fixture.start();
+  const taskPermissions = { read: true, write: [cluster.path("sandbox")] } as const;
+  await Promise.all([
+    cluster.addWorker("limited", {}, { "max-spill": "1MB" }),
+    cluster.addWorker("sandbox", { executor: "processes", taskPermissions }),
+  ]);
+  const { client } = cluster;
+  for (const [name, sizes] of [["limited", SIZES], ["sandbox", SIZES], ["limited", [9, 0, 999]]] as const) {
+    const parts = call(client, name, "write", sizes, 10);
+    await wait([parts]);
+    await pollUntil(() => cluster.sizes(name).length === 0);
+    assertEquals(await call(client, name, "read", range(parts, 2, 3)).result(), [[sizes[2], 12, false]]);
+  }
+});
+
+Deno.test("a worker adopts no link to a file that is not the task's own", async () => {
+  await using cluster = await Fixture.start();
+  await cluster.addWorker("a", { executor: "processes" });
+  const other = cluster.path("other");
+  await Deno.writeFile(other, new Uint8Array(1e5));
+  for (const kind of ["symlinkSync", "linkSync"]) {
+    const linked = call(cluster.client, "a", "link", other, kind);
+    await assertRejects(() => linked.result(), Error, "is not a file of its own");
+  }
+  await pollUntil(() => cluster.sizes("a").length === 0);
+  assert((await Deno.stat(other)).size === 1e5);
+});
