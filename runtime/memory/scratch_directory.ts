@@ -6,6 +6,7 @@
  * A lock marks a directory as in use. A process id would not do, because containers reuse them.
  */
 
+import { existsSync } from "node:fs";
 import { getLogger } from "../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
@@ -40,6 +41,52 @@ export function makeWorkFolder(parent: string, name: string = newFolderName()): 
   Deno.mkdirSync(path, { mode: 0o700 });
   const made = stack.move();
   return { path, [Symbol.dispose]: () => made.dispose() };
+}
+
+/**
+ * A work folder that exists only while it has files. It is made again when it is next needed, also if a
+ * cleaner of temporary files has deleted it.
+ */
+export class OnDemandFolder implements Disposable {
+  readonly #parent: string;
+  readonly #name: string;
+  #folder: WorkFolder | undefined = undefined;
+  #count = 0;
+
+  constructor(parent: string, name: string = newFolderName()) {
+    this.#parent = parent;
+    this.#name = name;
+  }
+
+  /** Undefined while there is no folder. */
+  get path(): string | undefined {
+    return this.#folder?.path;
+  }
+
+  /** Returns a number that no file has had, and its path. The caller must create the file in this turn. */
+  newFile(): { readonly number: number; readonly path: string } {
+    if (this.#folder !== undefined && !existsSync(this.#folder.path)) this[Symbol.dispose]();
+    this.#folder ??= makeWorkFolder(this.#parent, this.#name);
+    const number = this.#count++;
+    return { number, path: `${this.#folder.path}/${number}` };
+  }
+
+  /** Deletes the folder unless it has files. */
+  removeIfEmpty(): void {
+    if (this.#folder === undefined) return;
+    try {
+      if (existsSync(this.#folder.path)) Deno.removeSync(this.#folder.path);
+      this[Symbol.dispose]();
+    } catch {
+      // It has files.
+    }
+  }
+
+  /** Deletes the folder with its files. */
+  [Symbol.dispose](): void {
+    using _folder = this.#folder;
+    this.#folder = undefined;
+  }
 }
 
 /** Returns the path of the folder that {@linkcode makeWorkFolder} made; undefined if there is none. */

@@ -13,8 +13,6 @@ export interface NativeShare {
   readonly bytes: number;
   /** The memory limit of the process; `Infinity` for none. */
   readonly limit: number;
-  /** The worker's local directory; undefined if it does not spill. */
-  readonly directory?: string | undefined;
   /** The limit on its files; undefined for none. */
   readonly diskBytes?: number | undefined;
 }

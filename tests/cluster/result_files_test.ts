@@ -84,7 +84,8 @@ Deno.test("a lost or corrupt file loses only its own result, which is computed a
   await using cluster = await Fixture.start();
   await Promise.all([cluster.addWorker("a"), cluster.addWorker("b")]);
   const { client } = cluster;
-  await wait([call(client, "a", "write", [111_111], 1)]);
+  const kept = call(client, "a", "write", [111_111], 1);
+  await wait([kept]);
   const [bystander] = filesIn(cluster.path("a")).keys();
   const damages = [
     (path: string) => Deno.removeSync(path),
@@ -103,6 +104,7 @@ Deno.test("a lost or corrupt file loses only its own result, which is computed a
     }
   }
   assertEquals([...filesIn(cluster.path("a")).keys()], [bystander]);
+  assertEquals(kept.status, "finished");
 });
 
 Deno.test("parts stay in memory beyond max-spill, in a sandbox, and if they are small", async () => {

@@ -110,7 +110,7 @@ Deno.test("results that a worker can no longer read from disk are recomputed, an
   assertEquals((await fetched.result())[0], 7);
   assertEquals(await client.submit((bytes: Uint8Array) => bytes[9], operand).result(), 7);
   assertEquals(await client.submit((text: string) => text, kept).result(), id, "it was not lost");
-  const lost = log.lines.filter((line) => line.includes("the spill file is too short"));
+  const lost = log.lines.filter((line) => line.includes("the file is too short"));
   assertEquals(lost.map((line) => /"(fetched|operand)"/.exec(line)?.[1]), ["fetched", "operand"]);
 });
 

@@ -27,9 +27,9 @@ function ledgerOf(bytes: number): Ledger {
 }
 
 function spilling(recycler: BufferRecycler): SpillingStore {
-  const openFolder = () => ({ write: () => new Promise(() => {}) }) as unknown as SpillFolder; // never ends
+  const folder = ({ write: () => new Promise(() => {}) }) as unknown as SpillFolder; // never ends
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
-  return new SpillingStore({ openFolder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
+  return new SpillingStore({ folder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
 }
 
 /** Whether the next task gets the memory of a result that is deleted after `use`. */
@@ -76,7 +76,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   const ledger = ledgerOf(Infinity);
   const recycler = new BufferRecycler(clock, ledger);
-  const parts = { openFolder: () => new SpillFolder(parent), recycler, scope, clock, onLost() {} };
+  const parts = { folder: new SpillFolder(parent), recycler, scope, clock, onLost() {} };
   const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));
   stack.use(scope);
   const memory = sharedMemory(SIZE + 8).fill(1);

@@ -14,7 +14,7 @@ Deno.test("SpillingStore gives a thread small inputs of all kinds in files, if i
   const scope = new AsyncTaskGroup();
   const store = new SpillingStore({
     ...{ target: 2e6, maxSpill: Infinity, scope, clock: systemClock, onLost() {}, mayCopy: () => false },
-    openFolder: () => new SpillFolder(directory, "lz4"),
+    folder: new SpillFolder(directory, "lz4"),
   });
   const kinds = (i: number) => [
     ...[i, new Uint8Array(0), new Uint8Array(7e4).fill(i)], // too small to spill, and large enough to share

@@ -5,7 +5,6 @@
  * Files that a task or a transfer has written are moved here. A file is deleted with its last live frame.
  */
 
-import { existsSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
@@ -24,7 +23,7 @@ import {
   SLICE_BYTES,
   unreadable,
 } from "../../runtime/memory/file_frames.ts";
-import { makeWorkFolder, type WorkFolder } from "../../runtime/memory/scratch_directory.ts";
+import { OnDemandFolder } from "../../runtime/memory/scratch_directory.ts";
 import { compressForDisk, type SpillCompression } from "./spill_compression.ts";
 
 const logger = getLogger("distributed.worker.memory");
@@ -40,26 +39,32 @@ export interface ReadOptions {
   readonly memory?: { memoryFor(nbytes: number): Uint8Array } | undefined;
 }
 
+/** A file that is open for writing. */
+export interface NewFile {
+  readonly path: string;
+  readonly handle: Writer & Disposable;
+}
+
 /** Writes batches of results, one file per batch, and adopts files that others have written. */
 export class SpillFolder implements AsyncDisposable {
-  /** Path of the directory. */
-  readonly path: string;
-  readonly #folder: WorkFolder;
+  readonly #folder: OnDemandFolder;
   #compression: SpillCompression;
   readonly #removals = new Set<Promise<void>>();
-  #files = 0;
   #nbytes = 0;
 
   /**
-   * Creates a folder within `parent`.
+   * Uses a folder within `parent`, which exists while there are files.
    *
    * @param compression Which results are compressed.
-   * @throws {Deno.errors.NotCapable} Without permission to write there.
    */
   constructor(parent: string, compression: SpillCompression = null) {
     this.#compression = compression;
-    this.#folder = makeWorkFolder(parent);
-    this.path = this.#folder.path;
+    this.#folder = new OnDemandFolder(parent);
+  }
+
+  /** Path of the directory; undefined while there is none. */
+  get path(): string | undefined {
+    return this.#folder.path;
   }
 
   /** Total size of all files, in bytes. */
@@ -67,23 +72,26 @@ export class SpillFolder implements AsyncDisposable {
     return this.#nbytes;
   }
 
-  /** False if something else has deleted the directory, such as a cleaner of temporary files. */
-  get exists(): boolean {
-    return existsSync(this.path);
+  /** Creates an empty file, which the caller must close, and then pass to `adopt` or `discard`. */
+  create(): NewFile {
+    const { path } = this.#folder.newFile();
+    return { path, handle: Deno.openSync(path, { createNew: true, write: true, mode: 0o600 }) };
   }
 
-  /** Returns an unused path in the directory. */
-  newPath(): string {
-    return `${this.path}/${this.#files++}`;
+  /** Deletes a file from `create`, unless it was adopted. */
+  discard(path: string): void {
+    this.#remove(path, 0);
   }
 
   /** Writes results to one file. Either all of them are written, or none. */
   async write(values: readonly Serialized[]): Promise<Spilled[]> {
-    const path = this.newPath();
+    let path = "";
     const extents: Extent[] = [];
     let end = 0;
     try {
-      using file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
+      const created = this.create();
+      using file = created.handle;
+      path = created.path;
       const buffer = new WriteBuffer(file);
       for (const { frames, nbytes } of values) {
         const compression = nbytes < COMPRESS_MIN_BYTES ? null : this.#compression;
@@ -113,7 +121,7 @@ export class SpillFolder implements AsyncDisposable {
       await buffer.write();
     } catch (error) {
       if (this.#compression === "auto") this.#compression = "lz4"; // the disk may be full
-      await Deno.remove(path).catch(() => {}); // the write error is the one to report
+      if (path !== "") this.discard(path);
       throw error;
     }
     const file = this.#fileOf(path, end);
@@ -133,7 +141,7 @@ export class SpillFolder implements AsyncDisposable {
     using undo = new DisposableStack();
     const own = frames.map((frame) => {
       const file = moved.getOrInsertComputed(frame.file, ({ path: source }) => {
-        const path = this.newPath();
+        const { path } = this.#folder.newFile();
         Deno.renameSync(source, path); // first, so that what is checked can't be swapped afterwards
         const { isFile, nlink, size } = Deno.lstatSync(path);
         const file = this.#fileOf(path, size);
@@ -164,7 +172,10 @@ export class SpillFolder implements AsyncDisposable {
         if (error instanceof Deno.errors.NotFound) return;
         logger.warning(`Cannot remove "${path}": ${messageOf(error)}`);
       })
-      .finally(() => this.#removals.delete(removal));
+      .finally(() => {
+        this.#removals.delete(removal);
+        if (this.#removals.size === 0 && this.#nbytes === 0) this.#folder.removeIfEmpty();
+      });
     this.#removals.add(removal);
   }
 
@@ -172,7 +183,9 @@ export class SpillFolder implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     using _folder = this.#folder;
     await Promise.all(this.#removals);
-    await Deno.remove(this.path, { recursive: true }).catch(() => {}); // without blocking; `_folder` reports
+    const { path } = this.#folder;
+    // Without blocking the thread; `_folder` reports a failure.
+    if (path !== undefined) await Deno.remove(path, { recursive: true }).catch(() => {});
   }
 }
 

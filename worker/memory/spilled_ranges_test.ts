@@ -16,7 +16,7 @@ Deno.test("SpillingStore reads only the range that is taken, and loses the whole
   const [folder, scope, lost] = [new SpillFolder(parent), new AsyncTaskGroup(), [] as Key[]];
   const store = stack.use(
     new SpillingStore({
-      openFolder: () => folder,
+      folder,
       target: 10_000,
       maxSpill: Infinity,
       scope,

@@ -56,8 +56,8 @@ export function copiedBytes(nbytes: number): number { // hot: per input
 
 /** Dependencies and settings of a {@linkcode SpillingStore}. */
 export interface SpillingStoreParts {
-  /** Creates the spill directory; called for the first file. */
-  readonly openFolder: () => SpillFolder;
+  /** Keeps the files. The store disposes of it. */
+  readonly folder: SpillFolder;
   /** Results are spilled while more than this many bytes are in memory. */
   readonly target: number;
   /** Maximum number of bytes on disk. */
@@ -86,6 +86,7 @@ interface Reading {
 export class SpillingStore implements Store, DiskStore {
   readonly disk: DiskStore = this;
   readonly recycler: BufferRecycler | undefined;
+  readonly folder: SpillFolder;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
   /** Results that are too small to spill. */
@@ -113,13 +114,13 @@ export class SpillingStore implements Store, DiskStore {
   #isWriting = false;
   /** Callbacks that release the delayed replies to uploads. */
   readonly #delayed = new Set<() => void>();
-  #folder: SpillFolder | undefined;
   #retryAt = -Infinity;
 
   /** Creates an empty store. */
   constructor(parts: SpillingStoreParts) {
     this.#parts = parts;
     this.recycler = parts.recycler;
+    this.folder = parts.folder;
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
 
@@ -193,7 +194,7 @@ export class SpillingStore implements Store, DiskStore {
   }
 
   adopt(key: Key, value: FilePayload): void {
-    const spilled = this.#openFolder().adopt(value);
+    const spilled = this.folder.adopt(value);
     this.delete(key);
     this.#spilled.set(key, spilled);
     this.#disk += spilled.nbytes;
@@ -206,7 +207,7 @@ export class SpillingStore implements Store, DiskStore {
 
   /** Bytes that `max-spill` still allows. */
   get #roomBytes(): number {
-    return this.#parts.maxSpill - (this.#folder?.nbytes ?? 0);
+    return this.#parts.maxSpill - this.folder.nbytes;
   }
 
   hasRoom(nbytes: number): boolean {
@@ -215,10 +216,6 @@ export class SpillingStore implements Store, DiskStore {
 
   hasMemoryFor(nbytes: number): boolean {
     return this.#memory + nbytes <= this.#parts.target;
-  }
-
-  newPath(): string {
-    return this.#openFolder().newPath();
   }
 
   noteWriteError(error: unknown): void {
@@ -458,10 +455,8 @@ export class SpillingStore implements Store, DiskStore {
   }
 
   /** Deletes the spill directory. Call it only when no write is in progress. Idempotent. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    const folder = this.#folder;
-    this.#folder = undefined;
-    await folder?.[Symbol.asyncDispose]();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.folder[Symbol.asyncDispose]();
   }
 
   /** Starts spilling the least recently used results: everything above the target, and at least `nbytes`. */
@@ -514,7 +509,7 @@ export class SpillingStore implements Store, DiskStore {
     let size = 0;
     let isFull = false;
     const { maxSpill } = this.#parts;
-    const written = this.#folder?.nbytes ?? 0;
+    const written = this.folder.nbytes;
     for (const [key, value] of this.#unused) {
       if (left <= 0 || size >= FILE_BYTES || batch.length >= FILE_RESULTS_MAX) break;
       left -= value.nbytes;
@@ -540,7 +535,7 @@ export class SpillingStore implements Store, DiskStore {
     const values = batch.map(([, value]) => value);
     for (const value of values) this.recycler?.noteReader(value);
     const startedAt = this.#parts.clock.now();
-    const written = await this.#openFolder().write(values);
+    const written = await this.folder.write(values);
     this.#count(this.traffic.written, values, startedAt);
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
@@ -554,15 +549,6 @@ export class SpillingStore implements Store, DiskStore {
         spilled.free(); // deleted, replaced or written meanwhile
       }
     }
-  }
-
-  /** Returns the directory. Makes it first, and again if something has deleted it. */
-  #openFolder(): SpillFolder {
-    const old = this.#folder;
-    if (old?.exists === true) return old;
-    this.#folder = undefined;
-    if (old !== undefined) this.#parts.scope.add(() => old[Symbol.asyncDispose]());
-    return this.#folder = this.#parts.openFolder();
   }
 
   #count(traffic: Traffic, values: readonly Serialized[], startedAt: number): void {

@@ -20,9 +20,9 @@ class Fixture extends AsyncDisposableStack {
 
   constructor(maxSpill = Infinity, clock: Clock = systemClock) {
     super();
-    const openFolder = () => new SpillFolder(this.parent);
+    const folder = new SpillFolder(this.parent);
     this.store = new SpillingStore({
-      openFolder,
+      folder,
       target: 10_000,
       maxSpill,
       scope: this.scope,
@@ -274,11 +274,11 @@ Deno.test("removeStaleDirectories removes only the directories of dead workers",
   await using fixture = new Fixture();
   const living = new SpillFolder(fixture.parent);
   const shared = `${fixture.parent}/dask-scratch-space`;
+  const [one] = await living.write([valueOf(10, 1)]);
   await Deno.mkdir(`${shared}/worker-dead`);
   await Deno.writeTextFile(`${shared}/worker-dead/0`, "left");
   await Deno.writeTextFile(`${shared}/worker-dead.lock`, "");
   await removeStaleDirectories(fixture.parent);
-  const [one] = await living.write([valueOf(10, 1)]);
   assertEquals(await one?.read(), valueOf(10, 1));
   assertEquals([...Deno.readDirSync(shared)].length, 2);
   await living[Symbol.asyncDispose]();

@@ -4,7 +4,7 @@ import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { FilePayload } from "../../runtime/memory/file_frames.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
-import type { Spilled } from "./spill_folder.ts";
+import type { Spilled, SpillFolder } from "./spill_folder.ts";
 
 /** Total size of the stored results, in bytes, by where they are stored. */
 export interface StoredBytes {
@@ -35,6 +35,8 @@ export type Stored = Serialized | FilePayload;
 
 /** What a store can do with files besides spilling. Keys may name ranges, as for {@linkcode Store.take}. */
 export interface DiskStore {
+  /** Makes the files that a transfer writes. */
+  readonly folder: Pick<SpillFolder, "create" | "discard">;
   /**
    * Stores a result by moving its files into the store's directory. Beyond `max-spill`, it is then read into
    * memory, and the files are deleted.
@@ -46,8 +48,6 @@ export interface DiskStore {
   hasRoom(nbytes: number): boolean;
   /** Whether a result that has no room on disk may be kept in memory instead. */
   hasMemoryFor(nbytes: number): boolean;
-  /** Returns an unused path for a file that will be adopted. Throws if the directory can't be made. */
-  newPath(): string;
   /** Logs a failed write, and stops writing for a while. */
   noteWriteError(error: unknown): void;
   /** Returns those results that are in parts, on disk, and have at least `minBytes`, without reading them. */

@@ -73,7 +73,7 @@ export class WorkerMemory implements AsyncDisposable {
     }
     this.#scope = new AsyncTaskGroup();
     this.store = new SpillingStore({
-      openFolder: () => new SpillFolder(directory, settings.spillCompression),
+      folder: new SpillFolder(directory, settings.spillCompression),
       target: limit * settings.target,
       maxSpill: settings.maxSpill,
       admissions: governor.admissions,

@@ -3,14 +3,20 @@
  * thread's share of the worker: one core, and a part of its memory.
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { bytesText } from "../../../internal/units.ts";
 import { doesNotFit } from "../../../runtime/memory/does_not_fit.ts";
 import { taskMemory } from "../../../runtime/memory/task_memory.ts";
 import { currentTask } from "../../../worker/executor/current_task.ts";
-import { makeWorkFolder, removeStaleDirectories } from "../../../worker/memory/scratch_directory.ts";
+import { DiskFullError, diskFullFrom } from "../../../protocol/messages/types/disk_full.ts";
+import {
+  makeWorkFolder,
+  removeStaleDirectories,
+  type WorkFolder,
+} from "../../../runtime/memory/scratch_directory.ts";
+import { taskFiles } from "../../../runtime/memory/task_files.ts";
 import type { Schema, Values } from "../common/contract.ts";
 import { literal, RESERVED } from "../common/sql_text.ts";
 import {
@@ -79,11 +85,10 @@ async function runSession<T>(
 ): Promise<T> {
   signal.throwIfAborted();
   const duckdb = await loadDuckDb();
-  const { bytes, directory, diskBytes } = taskMemory.nativeShare();
-  const parent = scratchDirectory(directory);
-  // A thread that was ended in a query has left its folder behind.
-  if (idle === undefined) await removeStaleDirectories(parent);
-  await using folder = await makeWorkFolder(parent);
+  const { bytes, diskBytes } = taskMemory.nativeShare();
+  using folder = await newFolder().catch((error) => {
+    throw diskFullFrom(error, currentTask().worker) ?? error;
+  });
   const isNew = idle === undefined;
   const instance = idle ?? await duckdb.DuckDBInstance.create(":memory:", settingsFor(bytes, diskBytes));
   idle = undefined;
@@ -99,6 +104,10 @@ async function runSession<T>(
     // Once it has spilled, a database can't change its temporary folder.
     if (!existsSync(spill)) idle = instance;
     return result;
+  } catch (error) {
+    // An error that names only other paths is about an output, which no other worker could write either.
+    const isLocal = messageOf(error).includes(folder.path) || !/[/\\]/.test(messageOf(error));
+    throw (isLocal ? diskFullFrom(error, currentTask().worker) : undefined) ?? error;
   } finally {
     signal.removeEventListener("abort", interrupt);
     clearInterval(interrupts);
@@ -116,9 +125,13 @@ function settingsFor(bytes: number, diskBytes: number | undefined): Record<strin
 
 let systemDirectory: string | undefined;
 
-/** Returns the worker's local directory, or else the system's temporary one. */
-function scratchDirectory(ofWorker: string | undefined): string {
-  if (ofWorker !== undefined && isGranted({ name: "write", path: ofWorker })) return ofWorker;
+/** Makes a folder in that of the task, or else in the system's temporary directory. */
+async function newFolder(): Promise<WorkFolder> {
+  const own = taskFiles.folder();
+  if (own !== undefined) {
+    const path = Deno.makeTempDirSync({ dir: own });
+    return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
+  }
   if (!isGranted({ name: "write" })) {
     throw missingPermission("needs a temporary folder, such as the worker's --local-directory", "write");
   }
@@ -127,7 +140,9 @@ function scratchDirectory(ofWorker: string | undefined): string {
     Deno.removeSync(probe);
     systemDirectory = dirname(probe);
   }
-  return systemDirectory;
+  // A thread that was ended in a query has left its folder behind.
+  if (idle === undefined) await removeStaleDirectories(systemDirectory);
+  return makeWorkFolder(systemDirectory);
 }
 
 /** A closure that a method made would keep its session for as long as the database lives. */
@@ -252,7 +267,13 @@ export class Session {
       // The rest quotes the generated query, or suggests settings that users don't have.
       const [message = ""] = messageOf(cause).split(/\s*\n(?:LINE \d+:|Possible solutions:)/, 1);
       if (!message.startsWith("Out of Memory Error")) throw new QueryError(message, { cause });
-      const { bytes, limit } = taskMemory.nativeShare();
+      const { bytes, limit, diskBytes } = taskMemory.nativeShare();
+      if (diskBytes !== undefined && message.includes("max_temp_directory_size")) {
+        const reason = `DuckDB needs more than the ${
+          bytesText(diskBytes)
+        } of max-spill that each thread gets`;
+        throw new DiskFullError(currentTask().worker, reason, { cause });
+      }
       const need = `DuckDB gets ${bytesText(bytes)} in each thread, and says "${message}"`;
       throw doesNotFit("One partition or group of a Table", need, limit);
     }

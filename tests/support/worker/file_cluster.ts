@@ -21,7 +21,7 @@ export function call(
 }
 
 /** Returns the argument that stands for a range of a result's parts. */
-export function range(parts: Future, start: number, end: number) {
+export function range(parts: Future<unknown>, start: number, end: number) {
   return { [rangeName([start, end])]: parts };
 }
 

@@ -155,9 +155,9 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     readAheadBytes: () => host.governor.readAheadBytes,
     check: (nbytes, describe) => host.governor.duringTask(caller, nbytes, describe),
     nativeShare() {
-      const { directory, maxBytes = null } = settings.disk ?? {};
+      const { maxBytes = null } = settings.disk ?? {};
       const diskBytes = maxBytes === null ? undefined : maxBytes / settings.nthreads;
-      return { bytes: host.governor.nativeBytes, limit: host.governor.ledger.limit, directory, diskBytes };
+      return { bytes: host.governor.nativeBytes, limit: host.governor.ledger.limit, diskBytes };
     },
     reserve(nbytes, describe) {
       const run = caller();

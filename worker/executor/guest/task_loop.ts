@@ -367,7 +367,9 @@ export class TaskLoop<Large> {
       this.#inspectionTimer = undefined;
       if (this.#isScheduled || this.tasks.awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
-      this.#parts.governor.whenIdle(() => !this.#isScheduled && this.tasks.awaited.size === 0);
+      const isIdle = () => !this.#isScheduled && this.tasks.awaited.size === 0;
+      this.#parts.governor.whenIdle(isIdle);
+      this.#parts.files.whenIdle(isIdle);
     }, IDLE_INSPECTION_MS / 2).unref();
   }
 

@@ -3,6 +3,7 @@
  * the runner ends (`runners/runner_folder.ts`), and from which the worker adopts results.
  */
 
+import { setTimeout } from "node:timers";
 import { crc32 } from "node:zlib";
 import {
   forEachSlice,
@@ -11,24 +12,28 @@ import {
 } from "../../../../protocol/msgpack/sliced_payload.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { FileFrame, FilePayload, SLICE_BYTES } from "../../../../runtime/memory/file_frames.ts";
-import { makeWorkFolder, type WorkFolder } from "../../../../runtime/memory/scratch_directory.ts";
+import { OnDemandFolder } from "../../../../runtime/memory/scratch_directory.ts";
 import { runtime } from "../../../../internal/js_runtime_compat.ts";
 import type { RunnerFile } from "../../channel/packed_files.ts";
 import type { RunnerDisk } from "../../task_settings.ts";
 import type { RunFiles, TaskRun } from "../task/task_run.ts";
 
 /** Captured at load time, because tasks can replace them. */
-const { lstatSync, mkdirSync, openSync, removeSync, renameSync } = Deno;
+const { mkdirSync, openSync, removeSync, renameSync } = Deno;
+
+/** Milliseconds between attempts to delete the folder of an idle runner. */
+const TIDY_MS = 50;
 
 /** Keeps the files of one runner's tasks. */
 export class RunnerFiles {
   readonly #disk: RunnerDisk | undefined;
-  #folder: WorkFolder | undefined = undefined;
-  #count = 0;
+  readonly #folder: OnDemandFolder | undefined;
+  #hasTimer = false;
 
   constructor(disk: RunnerDisk | undefined) {
     const isAllowed = (name: "read" | "write") => runtime.may({ name, path: disk?.directory ?? "" });
     this.#disk = disk !== undefined && isAllowed("read") && isAllowed("write") ? disk : undefined;
+    this.#folder = this.#disk && new OnDemandFolder(this.#disk.directory, this.#disk.folderName);
   }
 
   /** Whether the worker takes results as files. */
@@ -38,10 +43,10 @@ export class RunnerFiles {
 
   /** See `TaskFiles.folder`. */
   folderOf(run: TaskRun): string | undefined {
-    if (this.#disk === undefined) return undefined;
+    if (this.#folder === undefined) return undefined;
     const files = run.files ??= { kept: new Set() };
     if (files.folder === undefined) {
-      const { path } = this.#newFile(this.#disk);
+      const { path } = this.#folder.newFile();
       mkdirSync(path);
       files.folder = path;
     }
@@ -50,10 +55,10 @@ export class RunnerFiles {
 
   /** See `TaskFiles.keep`. */
   keep(run: TaskRun, path: string): FileFrame | undefined {
-    if (this.#disk?.adoptsFiles !== true) return undefined;
+    if (this.#folder === undefined || !this.areAdopted) return undefined;
     const { byteLength, crc } = checksumOfFile(path);
     try {
-      const file = this.#newFile(this.#disk);
+      const file = this.#folder.newFile();
       renameSync(path, file.path);
       (run.files ??= { kept: new Set() }).kept.add(file);
       return new FileFrame(file, { offset: 0, byteLength, crc });
@@ -67,16 +72,16 @@ export class RunnerFiles {
    * one new file. Returns undefined if that fails, as on a full disk.
    */
   write(run: TaskRun, result: Serialized | SlicedPayload): FilePayload<RunnerFile> | undefined {
-    if (this.#disk === undefined) return undefined;
+    if (this.#folder === undefined) return undefined;
     const files = run.files ??= { kept: new Set() };
     const { kept } = files;
     const isKept = (frame: unknown): frame is FileFrame<RunnerFile> =>
       frame instanceof FileFrame && kept.has(frame.file);
     const frames: readonly (Uint8Array | SlicedFrame)[] = result.frames;
     if (frames.every(isKept)) return new FilePayload(result.header, frames);
-    if (result.nbytes > (this.#disk.maxBytes ?? Infinity)) return undefined;
+    if (result.nbytes > (this.#disk?.maxBytes ?? Infinity)) return undefined;
     try {
-      const file = this.#newFile(this.#disk);
+      const file = this.#folder.newFile();
       kept.add(file);
       using handle = openSync(file.path, { createNew: true, write: true, mode: 0o600 });
       let end = 0;
@@ -109,25 +114,15 @@ export class RunnerFiles {
         // Never written; or else it goes with the runner's folder.
       }
     }
+    if (result === undefined) this.#folder?.removeIfEmpty();
   }
 
-  /** Returns an unused name. Makes the folder first, and again if a cleaner of temporary files removed it. */
-  #newFile({ directory, folderName }: RunnerDisk): RunnerFile {
-    if (this.#folder !== undefined && !exists(this.#folder.path)) {
-      using _gone = this.#folder;
-      this.#folder = undefined;
-    }
-    this.#folder ??= makeWorkFolder(directory, folderName);
-    const number = this.#count++;
-    return { number, path: `${this.#folder.path}/${number}` };
-  }
-}
-
-function exists(path: string): boolean {
-  try {
-    return lstatSync(path).isDirectory;
-  } catch {
-    return false;
+  /** Deletes the folder as soon as the worker has taken the results from it, if the runner stays idle. */
+  whenIdle(isIdle: () => boolean): void {
+    if (this.#folder?.path === undefined || this.#hasTimer || !isIdle()) return;
+    this.#folder.removeIfEmpty();
+    this.#hasTimer = true;
+    setTimeout(() => (this.#hasTimer = false, this.whenIdle(isIdle)), TIDY_MS).unref();
   }
 }
 
