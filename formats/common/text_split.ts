@@ -56,14 +56,10 @@ export class TextSplit {
    * Yields the split's text in pieces that end with a newline; one is added to a last line without it. No
    * line is longer than the limit. Invalid bytes become lone surrogates, so their line is not well-formed.
    */
-  async *pieces(): AsyncGenerator<string> {
-    const { newline, maxRecordSize, encoding } = this.#layout;
+  pieces(): AsyncGenerator<string> {
+    const { newline, encoding } = this.#layout;
     const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
-    const code = newline.charCodeAt(0);
-    const step = Math.min(PIECE_BYTES, maxRecordSize);
-    let unfinished: Buffer[] = [];
-    let unfinishedSize = 0;
-    const decode = (bytes: Buffer): string => {
+    return this.piecesAs((bytes) => {
       try {
         return decoder.decode(bytes);
       } catch {
@@ -75,7 +71,16 @@ export class TextSplit {
           isValid(line, encoding) ? lenient.decode(line) : lenient.decode(line).replaceAll("\ufffd", "\udfff")
         ).join(newline);
       }
-    };
+    });
+  }
+
+  /** Yields what `convert` makes of the bytes of each of the {@linkcode pieces}. */
+  async *piecesAs<T>(convert: (bytes: Buffer) => T): AsyncGenerator<T> {
+    const { newline, maxRecordSize } = this.#layout;
+    const code = newline.charCodeAt(0);
+    const step = Math.min(PIECE_BYTES, maxRecordSize);
+    let unfinished: Buffer[] = [];
+    let unfinishedSize = 0;
     for await (const chunk of this.#bytes()) {
       for (let rest = asBuffer(chunk); rest.length > 0;) {
         const slice = rest.subarray(0, step);
@@ -87,12 +92,12 @@ export class TextSplit {
         unfinishedSize += taken.length;
         if (unfinishedSize > maxRecordSize) throw await this.overlong(this.line, "the line");
         if (end === 0) continue;
-        yield decode(unfinished.length === 1 ? taken : Buffer.concat(unfinished));
+        yield convert(unfinished.length === 1 ? taken : Buffer.concat(unfinished));
         unfinished = [];
         unfinishedSize = 0;
       }
     }
-    if (unfinishedSize > 0) yield decode(Buffer.concat(unfinished)) + newline;
+    if (unfinishedSize > 0) yield convert(Buffer.concat([...unfinished, Buffer.of(code)]));
   }
 
   /** Gives rows their places. `lineOf` returns the line of a row, counted from 0 within the split. */

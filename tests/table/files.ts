@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
 import * as bag from "../../bag.ts";
-import { readCsv, type ReadCsvOptions, readNdjson, readParquet, type SkippedRows } from "../../table.ts";
+import { readCsv, type ReadCsvOptions, readNdjson, readParquet, type SkippedRows, sql } from "../../table.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../support/servers/s3_server.ts";
@@ -96,7 +96,16 @@ Deno.test("A Table reads CSV as a Bag does", async (t) => {
     ];
     for (const form of forms) await compare(form);
     await compare(forms.at(-1) ?? "", { encoding: "windows-1252" });
+    await compare(Uint8Array.of(...new TextEncoder().encode("a,b\n1,x\n"), 0xa0, 44, 10), {
+      encoding: "latin1",
+    });
     await compare("a,b\n1,x\n#2,y\n", { comment: "#" });
+    await compare("größe,€\n1,x\ngröße,\u2003€\n");
+    for (let code = 0; code <= 0xffff; code++) {
+      const space = String.fromCharCode(code);
+      if (space.trim() === "") folder.file(`spaces/${code}.csv`, `a,b\n1,à\n${space},${space}\n`);
+    }
+    await compare("", { badRows: "skip" }, `${folder.path}/spaces`);
     await compare("a;b\n1,5;x\n1.250;y\n", { columns: { a: "number" } });
     await compare("a,b\n-999,NA\n", { columns: { a: "number?", b: "string?" }, nulls: ["-999", "NA"] });
     await compare("a,b\n2024-02-03,x\n", { columns: { a: "date" }, dateFormat: "YYYY-DD-MM" });
@@ -377,6 +386,25 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
       assertStringIncludes(await later.filter("year = 2021").explain(), "6 of 6 files");
     }
     assertEquals(await readParquet(client, path).filter("year = 0").count(), 0);
+  });
+
+  await t.step("and checks a repeated query against its files and values of today", async () => {
+    const path = `${folder.path}/repeated`;
+    const write = (year: number, value: string) => {
+      Deno.mkdirSync(`${path}/year=${year}`, { recursive: true });
+      return reference.rows(`copy (select ${value} as n) to '${path}/year=${year}/a.parquet'`);
+    };
+    const plus = (term: number) =>
+      readParquet(client, path).filter("year::integer > 1").select({ n: sql`n + ${term}` });
+    await write(2, "1");
+    assertEquals(await plus(1).toArray(), [{ n: 2 }]);
+    await write(1, "10");
+    await write(3, "100");
+    assertStringIncludes(await plus(1).explain(), "2 of 3 files");
+    assertEquals(await plus(1).toArray(), [{ n: 2 }, { n: 101 }]);
+    assertEquals([await plus(1).schema(), await plus(0.5).schema()], [{ n: "INTEGER" }, { n: "DOUBLE" }]);
+    await write(3, "100::bigint");
+    assertEquals(await plus(1).schema(), { n: "BIGINT" });
   });
 
   await t.step("but not a file that changes during the job", async () => {

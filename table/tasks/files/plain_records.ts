@@ -3,6 +3,7 @@
  * of them it is more lenient: it reads `2.6` as the integer 3, `1_0` as 10, and a blank row as data.
  */
 
+import { Buffer } from "node:buffer";
 import { parseType } from "../../../formats/common/columns.ts";
 import type { ReadCsvOptions, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
@@ -13,7 +14,7 @@ import { identifier, literal, sqlTypeOf } from "../common/sql_text.ts";
 
 /** How DuckDB reads the plain records of a split. */
 export interface PlainReader {
-  /** The source of a regular expression for one record, with its line end. */
+  /** The source of a regular expression for one record with its line end, as UTF-8 with a character per byte. */
   readonly record: string;
   /** The SQL for each column that the records have, by name. */
   readonly columns: ReadonlyMap<string, string>;
@@ -22,6 +23,9 @@ export interface PlainReader {
 }
 
 const r = String.raw;
+/** The UTF-8 of a character that `trim` removes, other than LF. */
+const SPACE = r`(?:[ \t\v\f\r]|\xc2\xa0|\xe1\x9a\x80|\xe2\x80[\x80-\x8a\xa8\xa9\xaf]|\xe2\x81\x9f|` +
+  r`\xe3\x80\x80|\xef\xbb\xbf)`;
 /** Integers that a double holds exactly, decimals, and exponents far from overflow. */
 const NUMBER = r`-?(?:0|[1-9]\d{0,14})(?:\.\d{1,20})?(?:[eE][+-]?\d\d?)?`;
 const LEAP_YEAR = r`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|[2468][048]00)`;
@@ -97,13 +101,13 @@ function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | und
   }
   // These rows are skipped or refused by a Bag.
   const others = [
-    r`(?:[^\S\n]|[${separator}"])*\n`,
-    r`\ufeff`,
-    ...comment === "" ? [] : [RegExp.escape(comment)],
+    r`(?:${SPACE}|[${separator}"])*\n`,
+    exactly("\ufeff"),
+    ...comment === "" ? [] : [exactly(comment)],
   ];
   if (header.length > 1 && !layout.isOwn) {
     others.push(
-      header.map((name) => r`[^\S\n]*"?[^\S\n]*${RegExp.escape(name.replaceAll('"', '""'))}[^\S\n]*"?`).join(
+      header.map((name) => `${SPACE}*"?${SPACE}*${exactly(name.replaceAll('"', '""'))}${SPACE}*"?`).join(
         separator,
       ),
     );
@@ -180,7 +184,12 @@ function allPresent(fields: readonly Field<Declared>[]): string {
 }
 
 function keyOf(name: string): string {
-  return RegExp.escape(JSON.stringify(name));
+  return exactly(JSON.stringify(name));
+}
+
+/** Returns an expression for the UTF-8 of a text. */
+function exactly(text: string): string {
+  return RegExp.escape(Buffer.from(text).toString("latin1"));
 }
 
 function jsonValue(type: Declared): string {

@@ -3,11 +3,13 @@
  * temporary file. If one of its records is not plain (`plain_records.ts`), the Bag's reader takes the split.
  */
 
+import { Buffer, isUtf8 } from "node:buffer";
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { checkTask } from "../../../collection/tasks/checks.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
 import { BadFileError } from "../../../formats/common/reader.ts";
+import type { TextLayout } from "../../../formats/common/text_file.ts";
 import { TextSplit } from "../../../formats/common/text_split.ts";
 import { BadRowError } from "../../../formats/common/writer.ts";
 import { type CsvLayout, csvLayout } from "../../../formats/csv/csv_layout.ts";
@@ -23,7 +25,7 @@ import type { Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf } from "./path_columns.ts";
 import { plainReader } from "./plain_records.ts";
 
-const UTF8 = new TextEncoder();
+const CR = 13;
 
 /** The numbers of bad and good rows in a split. */
 export type Counts = [bad: number, good: number];
@@ -112,22 +114,24 @@ function fieldsOf({ options, layout }: Pick<Split, "options" | "layout">): Field
 }
 
 /**
- * Copies the text of a split to `path`, as UTF-8 with LF, while `records` matches all of it. Returns
+ * Copies the bytes of a split to `path`, as UTF-8 with LF, while `records` matches all of it. Returns
  * `undefined` if it does not, and else the number of lines if bad rows are counted.
  */
 async function copyRecords(split: Split, records: RegExp, path: string): Promise<number | undefined> {
   const finder = split.format === "csv" ? csvFinderOf(split) : lineFinderOf(split);
   const isCounting = split.options.badRows === "skip";
-  let [lines, buffer] = [0, new Uint8Array(0)];
+  const source = new TextSplit(new Storage(split.options), split, finder);
+  let lines = 0;
   const copy = openSync(path, "wx");
   try {
-    for await (const piece of new TextSplit(new Storage(split.options), split, finder).pieces()) {
+    for await (const given of source.piecesAs(toUtf8((split.layout as TextLayout).encoding))) {
       checkTask();
-      const text = piece.includes("\r") ? piece.replaceAll("\r\n", "\n") : piece;
-      if (!text.isWellFormed() || !matchesAll(records, text)) return undefined;
+      if (given === undefined) return undefined;
+      const hasReturns = given.includes(CR);
+      const text = hasReturns ? given.toString("latin1").replaceAll("\r\n", "\n") : given.toString("latin1");
+      if (!matchesAll(records, text)) return undefined;
       if (isCounting) lines += text.split("\n").length - 1;
-      if (buffer.length < 3 * text.length) buffer = new Uint8Array(3 * text.length);
-      writeFileSync(copy, buffer.subarray(0, UTF8.encodeInto(text, buffer).written));
+      writeFileSync(copy, hasReturns ? Buffer.from(text, "latin1") : given);
     }
     return lines;
   } catch (error) {
@@ -137,6 +141,19 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
   } finally {
     closeSync(copy);
   }
+}
+
+/** Returns a function that converts text to UTF-8, or gives `undefined` if it is not valid. */
+function toUtf8(encoding: string): (bytes: Buffer) => Buffer | undefined {
+  if (encoding === "utf-8") return (bytes) => isUtf8(bytes) ? bytes : undefined;
+  const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
+  return (bytes) => {
+    try {
+      return Buffer.from(decoder.decode(bytes));
+    } catch {
+      return undefined;
+    }
+  };
 }
 
 function matchesAll(records: RegExp, text: string): boolean {
