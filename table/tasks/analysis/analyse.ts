@@ -1,8 +1,11 @@
 /**
  * Checks a query without reading a row. It goes forwards to find the columns of each node, and then backwards
- * to find those that are needed, and the conditions that can rule out files.
+ * to find those that are needed, and the conditions that can rule out files. Only the readers depend on the
+ * files; the rest depends on their columns, and so is cached.
  */
 
+import { createHash } from "node:crypto";
+import { toBytes } from "../../../collection/tasks/pieces.ts";
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Analysis, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
 import type { Compared } from "../common/comparison.ts";
@@ -24,24 +27,77 @@ const NOT_IN_PARQUET = /\b(?:INTERVAL|UNION|TUPLE|BIT|BIGNUM|TIME WITH TIME ZONE
 /** The types whose values can name a folder. */
 const IN_FOLDERS = /^(?:VARCHAR|BOOLEAN|DATE|DOUBLE|UUID|ENUM\(.*\)|U?(?:(?:TINY|SMALL|BIG)INT|INTEGER))$/;
 
-/** Returns the steps of a query, or the reason why it can't run. */
-export function checkQuery(method: string, query: Query): Promise<Analysis> {
-  return withSession(query.values, (session) => analyse(session, query, method));
+/** The number of queries whose steps a thread keeps. */
+const CACHED_QUERIES = 32;
+
+/** A step, with the conditions that later steps put on all of its rows. */
+interface Filtered {
+  readonly step: Step;
+  readonly conditions: readonly Condition[];
 }
 
-async function analyse(session: Session, { nodes, use }: Query, method: string): Promise<Analysis> {
-  const checked: Checked[] = [];
-  try {
-    for (const node of nodes) {
-      const inputs = node.inputs.map((index) => (checked[index] as Checked).schema);
-      checked.push(await check(session, node, inputs, checked.length));
+/** The steps of recent queries, by the hash of their text, values and columns. The last was used last. */
+const cache = new Map<string, readonly Filtered[]>();
+
+/** Returns the steps of a query, or the reason why it can't run. */
+export function checkQuery(method: string, query: Query): Promise<Analysis> {
+  return withSession(query.values, async (session) => {
+    try {
+      return { steps: await blaming(method, () => analyse(session, query)) };
+    } catch (error) {
+      if (error instanceof RefusedMethod) return { refusal: error.message };
+      throw error;
     }
-    await checkUse(session, use, (checked.at(-1) as Checked).schema);
-    return { steps: await plan(nodes, checked) };
+  });
+}
+
+/** A refusal whose message begins with the method that the user has called. */
+class RefusedMethod extends Error {}
+
+async function blaming<T>(method: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
   } catch (error) {
     if (!(error instanceof Refusal || error instanceof QueryError || error instanceof TypeError)) throw error;
-    return { refusal: `${nodes[checked.length]?.method ?? method}: ${error.message}` };
+    throw new RefusedMethod(`${method}: ${error.message}`);
   }
+}
+
+async function analyse(session: Session, query: Query): Promise<Step[]> {
+  const readers = new Map<number, Checked>();
+  const nodes = [...query.nodes];
+  for (const [index, { method, operator }] of query.nodes.entries()) {
+    if (operator.kind !== "files") continue;
+    const reader = await blaming(method, () => checkFiles(session, operator));
+    readers.set(index, reader);
+    nodes[index] = { method, inputs: [], operator: { kind: "given", schema: reader.schema } };
+  }
+  const steps: Step[] = [];
+  for (const { step, conditions } of await cachedSteps(session, { ...query, nodes })) {
+    const planned = await readers.get(steps.length)?.plan(step.schema, conditions);
+    steps.push(planned ? { ...step, ...planned.work, description: planned.description } : step);
+  }
+  return steps;
+}
+
+/** Returns the steps of a query that reads no files. */
+async function cachedSteps(session: Session, query: Query): Promise<readonly Filtered[]> {
+  const key = createHash("sha256").update(toBytes(query, "query")).digest("hex");
+  const steps = cache.get(key) ?? await stepsOf(session, query);
+  cache.delete(key);
+  cache.set(key, steps);
+  if (cache.size > CACHED_QUERIES) cache.delete(cache.keys().next().value as string);
+  return steps;
+}
+
+async function stepsOf(session: Session, { nodes, use }: Query): Promise<Filtered[]> {
+  const checked: Checked[] = [];
+  for (const node of nodes) {
+    const inputs = node.inputs.map((index) => (checked[index] as Checked).schema);
+    checked.push(await blaming(node.method, () => check(session, node, inputs, checked.length)));
+  }
+  await checkUse(session, use, (checked.at(-1) as Checked).schema);
+  return await plan(nodes, checked);
 }
 
 async function check(
@@ -53,7 +109,7 @@ async function check(
   const [input = [], right = []] = inputs;
   switch (operator.kind) {
     case "files":
-      return await checkFiles(session, operator);
+      throw new Error("A reader is checked before the other steps");
     case "given":
       checkNames(operator.schema, "Choose another");
       return {
@@ -114,7 +170,7 @@ async function checkUse(session: Session, use: Use, schema: Schema): Promise<voi
   }
 }
 
-async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): Promise<Step[]> {
+async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): Promise<Filtered[]> {
   const needs = nodes.map(() => new Set<string>());
   /** For each node: the conditions of each node that reads it. */
   const conditions = nodes.map((): (readonly Condition[])[] => []);
@@ -123,19 +179,20 @@ async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): P
     const [own, ofInputs] = [checked[index] as Checked, inputs.map((input) => compared[input] as Compared)];
     compared.push({ schema: own.schema, approximate: await approximateColumns(operator, own, ofInputs) });
   }
-  const steps: Step[] = [];
+  const steps: Filtered[] = [];
   for (let index = nodes.length - 1; index >= 0; index--) {
     const { schema, passes, conditions: own = [], plan } = checked[index] as Checked;
     const wanted = schema.filter(({ name }) => index === nodes.length - 1 || needs[index]?.has(folded(name)));
     const [first = [], second] = conditions[index] ?? [];
     const later = second === undefined ? first : [];
     const planned = await plan(wanted, later);
-    steps[index] = {
+    const step = {
       ...planned.work,
       schema: wanted,
       approximate: compared[index]?.approximate ?? [],
       description: planned.description,
     };
+    steps[index] = { step, conditions: later };
     nodes[index]?.inputs.forEach((input, side) => {
       for (const name of planned.needs[side] ?? []) needs[input]?.add(folded(name));
       const mayPass = ({ columns }: Condition) =>
