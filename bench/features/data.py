@@ -1,6 +1,6 @@
 """Writes the inputs of the feature benchmark: `data.py FOLDER ROWS`.
 
-Trips are a CSV file, NDJSON and Parquet, riders are Parquet, and reviews are gzipped text. Keys and words
+Trips are a CSV file, NDJSON and Parquet, riders and the two sides of a join are Parquet, and reviews are gzipped text. Keys and words
 follow Zipf's law, and some texts need quotes.
 """
 
@@ -13,6 +13,18 @@ import pandas as pd
 
 WORDS = np.array([f"{stem}{i:x}" for i in range(10_000) for stem in ("wo", "größe", "término")])
 REVIEW_FILES = 4
+SIDE_FILE_ROWS = 35_000
+TEXT_BYTES = 512
+
+
+def write_sides(folder, rows, random):
+    """Both sides have the same ids, in different orders, and texts that compress only to half."""
+    for side, ids in (("left", np.arange(rows)), ("right", random.permutation(rows))):
+        (folder / side).mkdir()
+        for i, first in enumerate(range(0, rows, SIDE_FILE_ROWS)):
+            own = ids[first : first + SIDE_FILE_ROWS]
+            texts = [random.bytes(TEXT_BYTES // 2).hex() for _ in own]
+            pd.DataFrame({"id": own, f"{side}_text": texts}).to_parquet(folder / f"{side}/{i}.parquet", index=False)
 
 
 def main(folder, rows):
@@ -40,6 +52,7 @@ def main(folder, rows):
         lines = WORDS[random.zipf(1.2, (rows // REVIEW_FILES // 4, 12)) % len(WORDS)]
         text = "".join(" ".join(line) + "\n" for line in lines.tolist())
         (folder / f"reviews/{i}.txt.gz").write_bytes(gzip.compress(text.encode(), 4))
+    write_sides(folder, rows * 14 // 100, random)
 
 
 if __name__ == "__main__":

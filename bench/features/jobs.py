@@ -1,12 +1,14 @@
 """The jobs of jobs.ts on Dask. Answers each line `[job, input]` of stdin with the seconds and the result."""
 
 import json
+import re
 import sys
 import time
+from pathlib import Path
 
 import dask.bag as db
 import dask.dataframe as dd
-import pyarrow.dataset
+import pandas as pd
 from distributed import Client, Security
 
 BLOCK_SIZE = "20MB"  # about as many partitions as this package makes
@@ -42,13 +44,31 @@ def riders(_, folder, **__):
     return trips.pluck("rider").distinct().count().compute()
 
 
-def written(output):
-    return lambda: pyarrow.dataset.dataset(output).count_rows()
+def written(_, output, **__):
+    """Returns a function that describes the trips in a Parquet output of either system."""
+
+    def describe():
+        files = sorted(Path(output).glob("*.parquet"), key=lambda file: int(re.search(r"\d+", file.name)[0]))
+        trips = pd.concat(map(pd.read_parquet, files))
+        checksum = pd.util.hash_pandas_object(trips, index=False).sum()
+        return {"rows": len(trips), "checksum": str(checksum), "isSorted": trips.km.is_monotonic_increasing}
+
+    return describe
 
 
 def convert(_, folder, output, **__):
     dd.read_csv(f"{folder}/trips.csv", blocksize=BLOCK_SIZE).to_parquet(output, write_index=False)
-    return written(output)
+    return written(_, output)
+
+
+def total(_, folder, **__):
+    trips = dd.read_csv(f"{folder}/trips.csv", usecols=["zone", "cents"], blocksize=BLOCK_SIZE)
+    return int(trips.groupby("zone").cents.sum().max().compute())
+
+
+def shuffle(_, folder, **__):
+    both = dd.read_parquet(f"{folder}/left").merge(dd.read_parquet(f"{folder}/right"), on="id")
+    return int(both.id[both.left_text < both.right_text].sum().compute())
 
 
 def uniques(_, folder, **__):
@@ -62,7 +82,7 @@ def join(_, folder, **__):
 
 def sort(_, folder, output, **__):
     dd.read_parquet(f"{folder}/trips").sort_values("km").to_parquet(output, write_index=False)
-    return written(output)
+    return written(_, output)
 
 
 def main():
@@ -74,7 +94,7 @@ def main():
             start = time.perf_counter()
             result = globals()[job](client, **given)
             seconds = time.perf_counter() - start
-            # A job that writes files returns a function that counts their rows, which is not timed.
+            # A job that writes files returns a function that reads them, which is not timed.
             print(answered, json.dumps({"seconds": seconds, "result": result() if callable(result) else result}))
             sys.stdout.flush()
 

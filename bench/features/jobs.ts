@@ -17,6 +17,8 @@ export interface Input {
 /** A job, whose result must equal Dask's. */
 interface Job {
   readonly title: string;
+  /** Set if its result is the Parquet files in `output`, which the job `written` of `jobs.py` describes. */
+  readonly writesTrips?: true;
   readonly run: (client: Client, input: Input) => Promise<unknown>;
 }
 
@@ -83,9 +85,18 @@ export const JOBS: Readonly<Record<string, Job>> = {
   },
   convert: {
     title: "Table: CSV to Parquet",
-    run: async (client, { folder, output }) =>
-      (await table.readCsv(client, `${folder}/trips.csv`, { columns: TRIP_COLUMNS }).writeParquet(output))
-        .rows,
+    writesTrips: true,
+    run: (client, { folder, output }) =>
+      table.readCsv(client, `${folder}/trips.csv`, { columns: TRIP_COLUMNS }).writeParquet(output),
+  },
+  total: {
+    title: "Table: sum by key of CSV",
+    run: async (client, { folder }) =>
+      largest(
+        await table.readCsv(client, `${folder}/trips.csv`, { columns: { zone: "string", cents: "bigint" } })
+          .aggregate(["zone"], { total: "sum(cents)" })
+          .toArray(),
+      ),
   },
   uniques: {
     title: "Table: distinct riders of each zone",
@@ -106,9 +117,20 @@ export const JOBS: Readonly<Record<string, Job>> = {
           .toArray(),
       ),
   },
+  shuffle: {
+    title: "Table: join of two equal sides (146 kB or 146 MB each)",
+    run: async (client, { folder }) =>
+      largest(
+        await table.readParquet(client, `${folder}/left`)
+          .join(table.readParquet(client, `${folder}/right`), "id")
+          .aggregate([], { total: "sum(id) filter (left_text < right_text)" })
+          .toArray(),
+      ),
+  },
   sort: {
     title: "Table: sort and write Parquet",
-    run: async (client, { folder, output }) =>
-      (await table.readParquet(client, `${folder}/trips`).sort({ km: "asc" }).writeParquet(output)).rows,
+    writesTrips: true,
+    run: (client, { folder, output }) =>
+      table.readParquet(client, `${folder}/trips`).sort({ km: "asc" }).writeParquet(output),
   },
 };

@@ -30,7 +30,7 @@ const { text, on } = toolFlags(Deno.args, {
   only: {
     type: "string",
     value: "TEXT",
-    help: "Only the groups with this in their name: jobs, cache, relay, starts",
+    help: "Only the groups with this in their name: jobs, tables, cache, relay, starts",
   },
   write: WRITE_FLAG,
 });
@@ -70,12 +70,20 @@ async function compare(baseline: string, comparisons: readonly Comparison[]): Pr
 }
 
 function jobs(): Comparison[] {
-  return Object.entries(JOBS).flatMap(([name, { title, run }]) =>
+  const chosen = Object.entries(JOBS).filter(([, { title }]) =>
+    isChosen("jobs") || (isChosen("tables") && title.startsWith("Table"))
+  );
+  return chosen.flatMap(([name, { title, run, writesTrips }]) =>
     Object.entries(ROWS).map(([size, rows]) => {
       const input = (): Input => ({ folder: `${folder}/${rows}`, rows, output: newPath() });
       return {
         title: size === "small" ? `${title}, small` : "the same, large",
-        ours: () => timed(() => run(client, input())),
+        async ours() {
+          const given = input();
+          const own = await timed(() => run(client, given));
+          if (!writesTrips) return own;
+          return { ...own, result: (await dask.ask<Run>(JSON.stringify(["written", given]))).result };
+        },
         baseline: () => dask.ask<Run>(JSON.stringify([name, input()])),
       };
     })
@@ -83,7 +91,7 @@ function jobs(): Comparison[] {
 }
 
 const isChosen = (group: string) => group.includes(text["only"] ?? "");
-if (isChosen("jobs")) await compare("Python's Dask", jobs());
+if (isChosen("jobs") || isChosen("tables")) await compare("Python's Dask", jobs());
 if (isChosen("cache")) {
   await compare("no cache", cached(client, `${folder}/${ROWS.large}/trips.ndjson`, newPath));
 }
