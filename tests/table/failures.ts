@@ -10,6 +10,7 @@ import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { pollUntil } from "../support/poll.ts";
 import { joinSides, scratchFiles, writeSides } from "../support/table/large_join.ts";
+import { openReference } from "../support/table/reference.ts";
 
 const isOfTable = (path: string) => /file_\d+|duckdb/.test(path);
 
@@ -40,6 +41,18 @@ Deno.test("A Table keeps DuckDB within its worker's share", async (t) => {
   await t.step("by spilling", async () => {
     assertEquals(await numbers(4e6).select({ text: "md5(n::varchar)" }).distinct().count(), 4e6);
     assertEquals(scratchFiles(folder.path).filter(isOfTable), []);
+  });
+
+  await t.step("and keeps the order of a sort in each folder meanwhile", async () => {
+    using output = new Folder();
+    await numbers(1e6).withColumns({ text: "md5(n::varchar).repeat(3)", k: "n % 120" })
+      .sort({ n: "desc" }, { partitions: 1 }).writeParquet(output.path, { partitionBy: ["k"] });
+    using reference = await openReference();
+    const found = await reference.rows(
+      `select count(*) as rows, count_if(n = 999999 - (999999 - k) % 120 - 120 * file_row_number) as placed
+        from '${output.path}/*/*.parquet'`,
+    );
+    assertEquals(found, [{ rows: 1000000n, placed: 1000000n }]);
   });
 
   await t.step("or by failing the job, and not the worker", async () => {
