@@ -24,6 +24,9 @@ import type { Session } from "./engine/session.ts";
 /** With `partitionBy`: the column with the position of a row. */
 const POSITION = `${RESERVED}position`;
 
+/** The size of the chunks in which a file is read for its upload. */
+const UPLOAD_BYTES = 1024 * 1024;
+
 /** A temporary Parquet file. */
 interface Encoded {
   readonly path: string;
@@ -164,8 +167,9 @@ async function encodeParquet(session: Session, query: string, columns: Schema): 
     named(`${identifier(name)}::${replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)")}`, name)
   );
   const path = session.newPath();
+  // Bloom filters would take a quarter of the time.
   const [[rows] = []] = await session.rows(
-    `copy (${select(items)} from (${query})) to ${literal(path)} (format parquet)`,
+    `copy (${select(items)} from (${query})) to ${literal(path)} (format parquet, write_bloom_filter false)`,
   );
   return { path, rows: Number(rows) };
 }
@@ -181,7 +185,7 @@ async function upload(
   path: string,
   like: string,
 ): Promise<PartFile> {
-  const file = await stageFile(destination, path, createReadStream(local), {
+  const file = await stageFile(destination, path, createReadStream(local, { highWaterMark: UPLOAD_BYTES }), {
     like,
     size: statSync(local).size,
   });

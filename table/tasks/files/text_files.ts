@@ -4,7 +4,7 @@
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { checkTask } from "../../../collection/tasks/checks.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
@@ -24,8 +24,6 @@ import { storeRows } from "../engine/rows.ts";
 import type { Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf } from "./path_columns.ts";
 import { plainReader } from "./plain_records.ts";
-
-const CR = 13;
 
 /** The numbers of bad and good rows in a split. */
 export type Counts = [bad: number, good: number];
@@ -122,24 +120,22 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
   const isCounting = split.options.badRows === "skip";
   const source = new TextSplit(new Storage(split.options), split, finder);
   let lines = 0;
-  const copy = openSync(path, "wx");
+  using copy = Deno.openSync(path, { write: true, createNew: true });
   try {
     for await (const given of source.piecesAs(toUtf8((split.layout as TextLayout).encoding))) {
       checkTask();
       if (given === undefined) return undefined;
-      const hasReturns = given.includes(CR);
-      const text = hasReturns ? given.toString("latin1").replaceAll("\r\n", "\n") : given.toString("latin1");
+      const text = given.toString("latin1").replaceAll("\r\n", "\n");
       if (!matchesAll(records, text)) return undefined;
       if (isCounting) lines += text.split("\n").length - 1;
-      writeFileSync(copy, hasReturns ? Buffer.from(text, "latin1") : given);
+      const bytes = text.length === given.length ? given : Buffer.from(text, "latin1");
+      for (let done = 0; done < bytes.length;) done += copy.writeSync(bytes.subarray(done));
     }
     return lines;
   } catch (error) {
     // Only the Bag's reader counts lines, which the message should have.
     if (error instanceof BadFileError) return undefined;
     throw error;
-  } finally {
-    closeSync(copy);
   }
 }
 
