@@ -22,6 +22,7 @@ import type {
   UpdateWorkerDataReply,
 } from "../protocol/messages/requests/data_transfer.ts";
 import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
+import { BIG_FRAME_BYTES } from "../protocol/framing/frames.ts";
 import { tooLarge } from "../protocol/framing/message_limits.ts";
 import { errorReply } from "../protocol/values/errors/remote_error.ts";
 import { isUntrusted, type Serialized } from "../protocol/msgpack/serialized.ts";
@@ -32,8 +33,9 @@ import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
 import type { DetachedJobs } from "./jobs/detached_jobs.ts";
 import type { Diagnostics } from "./monitoring/diagnostics.ts";
 import { TRANSFER_SHARE } from "../runtime/memory/policy.ts";
-import type { Held, Store } from "./memory/store.ts";
+import type { DiskStore, Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
+import { sendFiles } from "./memory/file_transfers.ts";
 import { LARGE_BYTES, OutgoingTransfers } from "./driver/outgoing_transfers.ts";
 import type { WorkerPlugins } from "./worker_plugins.ts";
 
@@ -227,7 +229,16 @@ class DataServer {
     // Check before reading from disk: a worker that is told "busy" retries several times a second, and each
     // retry would read the results again.
     if (who !== null && keys.some((key) => this.#transfers.isSaturated(key))) return { status: "busy" };
-    const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
+    // Choose the format by the request's `serializers` if given, not by the peer's language: Dask's Python
+    // scheduler also fetches on behalf of JavaScript clients.
+    const isForPython = serializers === undefined
+      ? isPython(comm.peerInfo)
+      : !serializers.includes("javascript");
+    const { disk } = this.#store;
+    using files = who === null || isForPython ? undefined : disk?.takeFiles(keys, BIG_FRAME_BYTES);
+    const streamed = new Map(files?.values);
+    const inReply = streamed.size === 0 ? keys : keys.filter((key) => !streamed.has(key));
+    const unread = inReply.length > 1 ? this.#store.unread?.(inReply) ?? 0 : 0;
     const maxBytes = Math.min(
       DISK_READ_BYTES_MAX,
       Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)),
@@ -238,22 +249,18 @@ class DataServer {
       await comm.write(errorReply(tooLarge("bytes", unread, maxBytes)));
       return DONT_REPLY;
     }
-    const taken = this.#store.take(keys);
+    const taken = this.#store.take(inReply);
     using held = taken instanceof Promise ? await this.#read(taken) : taken;
     const large = who === null ? undefined : held.values.find((result) => result[1].nbytes >= LARGE_BYTES);
     using place = large && this.#transfers.admit(large[0], large[1].nbytes);
     if (place === null) return { status: "busy" };
     const data: Record<string, Serialized> = {};
-    // Choose the format by the request's `serializers` if given, not by the peer's language: Dask's Python
-    // scheduler also fetches on behalf of JavaScript clients.
-    const isForPython = serializers === undefined
-      ? isPython(comm.peerInfo)
-      : !serializers.includes("javascript");
     const { inline, others } = who === null || isForPython ? { others: held.values } : pickInline(keys, held);
     for (const [key, value] of isForPython ? resultsForPython(others, keys.length) : others) {
       data[key] = value;
     }
-    using _transfer = this.#transfers.begin(sum(held.values, (result) => result[1].nbytes));
+    using _transfer = this.#transfers.begin(sum([...held.values, ...streamed], (result) => result[1].nbytes));
+    for (const [key, value] of streamed) await sendFiles(comm, disk as DiskStore, key, value);
     await comm.write({ status: "OK", data, ...inline && { inline } } satisfies GetDataReply);
     const answer = await comm.read();
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);

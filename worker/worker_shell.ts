@@ -29,6 +29,7 @@ import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import type { Server } from "../comm/rpc/server.ts";
+import { getDataOfPeer } from "./memory/file_transfers.ts";
 import type { WorkerCredentials } from "./driver/worker_credentials.ts";
 import type {
   ExecutionOutcome,
@@ -279,12 +280,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       executor,
       actors: this.#actors,
       peers: {
-        getData: (worker, keys, signal) =>
+        getData: (worker, keys, signal, onPart) =>
           getDataInParts(keys, (some) => {
             const request = { keys: some, who: this.address };
             return worker === VIA_SCHEDULER
               ? this.#pool.call(this.scheduler.address, SCHEDULER_OPERATIONS.get_data, request, signal)
-              : this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
+              : getDataOfPeer(this.#pool, worker, request, signal, onPart);
           }),
       },
       stream: {

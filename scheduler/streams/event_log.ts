@@ -57,6 +57,10 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.warning(
         `Results of worker ${event.worker} can't be fetched: ${event.reason}. Tasks that need them run elsewhere`,
       );
+    case "disk-full":
+      return logger.warning(
+        `The disk of worker ${event.worker} (${event.name}) is full. Tasks that need more of it move to other workers`,
+      );
     case "worker-lacking":
       return logger.warning(`Worker ${event.worker} lacks ${event.count} results that it should have`);
     case "retire-begun":

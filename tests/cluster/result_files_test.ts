@@ -1,7 +1,12 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Client, Config, Scheduler, wait, Worker, type WorkerOptions } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Client, Config, Scheduler, Security, wait, Worker, type WorkerOptions } from "../../mod.ts";
+import { isRelayed } from "../../protocol/messages/types/address.ts";
+import { LogWatch } from "../support/logs.ts";
+import { startDecoy } from "../support/network/relayed.ts";
 import { pollUntil } from "../support/poll.ts";
 import { call, filesIn, range } from "../support/worker/file_cluster.ts";
+
+const security = await Security.temporary();
 
 /** A cluster whose workers each have a local directory of their own. */
 class Fixture extends AsyncDisposableStack {
@@ -11,8 +16,10 @@ class Fixture extends AsyncDisposableStack {
 
   static async start(): Promise<Fixture> {
     const self = new Fixture();
-    self.#scheduler = self.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
-    self.client = self.use(await Client.connect(self.#scheduler.address));
+    self.#scheduler = self.use(
+      await Scheduler.start({ host: "127.0.0.1", port: 0, security, validate: true }),
+    );
+    self.client = self.use(await Client.connect(self.#scheduler.address, { security }));
     return self;
   }
 
@@ -20,7 +27,7 @@ class Fixture extends AsyncDisposableStack {
     const settings = Object.entries({ spill: false, pause: false, ...memory })
       .map(([name, value]) => [`distributed.worker.memory.${name}`, value]);
     const config = new Config().with(Object.fromEntries(settings), "a test");
-    const own = { name, nthreads: 1, memoryLimit: "1GB", localDirectory: this.path(name), config };
+    const own = { name, nthreads: 1, memoryLimit: "1GB", localDirectory: this.path(name), config, security };
     return this.use(await Worker.start(this.#scheduler.address, { ...own, ...options }));
   }
 
@@ -134,4 +141,48 @@ Deno.test("a worker adopts no link to a file that is not the task's own", async 
   }
   await pollUntil(() => cluster.sizes("a").length === 0);
   assert((await Deno.stat(other)).size === 1e5);
+});
+
+Deno.test("workers stream ranges and replicas to their disks, through TLS and the relay, or else to memory", async () => {
+  await using cluster = await Fixture.start();
+  const { options: hidden } = cluster.use(await startDecoy(security));
+  const [, relayed] = await Promise.all([
+    cluster.addWorker("a"),
+    cluster.addWorker("relayed", hidden),
+    cluster.addWorker("limited", {}, { "max-spill": "1MB" }),
+    cluster.addWorker("diskless", { memoryLimit: 0 }),
+  ]);
+  assert(isRelayed(relayed.address));
+  const { client } = cluster;
+  const parts = call(client, "relayed", "write", SIZES, 10);
+  const read = (worker: string) => call(client, worker, "read", range(parts, 1, 4)).result();
+  const expected = (
+    isInPlace: boolean,
+  ) => [[0, 0, isInPlace], [2_500_000, 12, isInPlace], [70_000, 13, isInPlace]];
+  assertEquals(await read("a"), expected(true));
+  assertEquals(await read("limited"), expected(false));
+  assertEquals(await call(client, "diskless", "sizes", range(parts, 1, 4)).result(), SIZES.slice(1));
+  await pollUntil(() => cluster.sizes("a").length === 0);
+
+  await client.retireWorkers({ names: ["limited", "diskless"] });
+  await client.retireWorkers({ names: ["relayed"] });
+  assertEquals(cluster.sizes("a"), [70_000, 100_000, 2_500_000]);
+  assertEquals(await read("a"), expected(true));
+});
+
+Deno.test("a task moves from a worker whose disk is full, and names it if no other is left", async () => {
+  using log = new LogWatch();
+  await using cluster = await Fixture.start();
+  const full = await cluster.addWorker("full", {}, { "max-spill": "1MB", target: 0.001 });
+  const { client } = cluster;
+  const error = await call(client, undefined, "write", SIZES, 10).exception() as Error & { code: string };
+  assertEquals(error.code, "DISK_FULL");
+  assertMatch(error.message, new RegExp(`^The disk of worker ${full.address} is full: .*max-spill`));
+  assert(log.lines.some((line) => line.includes(`scheduler - WARNING - The disk of worker ${full.address}`)));
+
+  await cluster.addWorker("other");
+  const all = Array.from({ length: 8 }, () => call(client, undefined, "write", SIZES, 10));
+  await wait(all);
+  assertEquals(all.map(({ status }) => status), all.map(() => "finished"));
+  assertEquals([cluster.sizes("full").length, cluster.sizes("other").length], [0, 3 * 8]);
 });

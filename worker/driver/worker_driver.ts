@@ -7,7 +7,7 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../internal/assert.ts";
 import { combineCrc32 } from "../../internal/crc32.ts";
 import { DiskFullError, diskFullFrom } from "../../protocol/messages/types/disk_full.ts";
-import type { FilePayload } from "../../runtime/memory/file_frames.ts";
+import { FilePayload } from "../../runtime/memory/file_frames.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { FailureLog } from "./failure_log.ts";
 import { functionName } from "../../protocol/messages/functions/function_name.ts";
@@ -48,6 +48,9 @@ import { doesNotFit } from "../../runtime/memory/does_not_fit.ts";
 import { bytesText } from "../../internal/units.ts";
 import { receivingBytes, SIGNIFICANT_BYTES } from "../../runtime/memory/policy.ts";
 import { withoutFrames } from "../../runtime/modules/stack_filter.ts";
+import type { OnPart } from "../../comm/rpc/send_recv.ts";
+import type { StreamedPart } from "../../protocol/messages/requests/streamed_files.ts";
+import { IncomingFiles } from "../memory/file_transfers.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
@@ -80,8 +83,13 @@ const NO_SANDBOX =
 
 /** Fetches results from other workers. */
 export interface PeerData {
-  /** Returns the requested results that `worker` has, or `"busy"`. */
-  getData(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Results | "busy">;
+  /** Returns the requested results that `worker` has, or `"busy"`. Those that it streams go to `onPart`. */
+  getData(
+    worker: Address,
+    keys: readonly Key[],
+    signal: AbortSignal,
+    onPart: OnPart<StreamedPart>,
+  ): Promise<Results | "busy">;
 }
 
 /** Dependencies of a {@linkcode WorkerDriver}. */
@@ -632,14 +640,15 @@ export class WorkerDriver {
     const stimulus_id = this.stimulusId("gather-dep");
     const startedAt = this.now();
     let stimulus: Stimulus;
+    using incoming = new IncomingFiles(this.#parts.store.disk, keys);
     try {
-      const reply = await this.#parts.peers.getData(worker, keys, signal);
+      const reply = await this.#parts.peers.getData(worker, keys, signal, (part) => incoming.take(part));
       const seconds = this.now() - startedAt;
       const stop = this.#parts.clock.time() + (this.#parts.schedulerDelay?.() ?? 0);
       stimulus = reply === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
         op: "gather-success",
         worker,
-        data: this.#storeResults(reply),
+        data: this.#storeResults(reply, incoming),
         start: stop - seconds,
         stop,
         stimulus_id,
@@ -651,6 +660,7 @@ export class WorkerDriver {
       }
     } catch (error) {
       if (signal.aborted) return;
+      if (incoming.hasDiskFailed) return this.handle([{ op: "gather-busy", worker, stimulus_id }]);
       const isNetwork = error instanceof CommClosed || error instanceof TimeoutError;
       logger.warning(`Cannot get ${keys.length} results from ${worker}: ${String(error)}`);
       const op = isNetwork ? "gather-network-failure" : "gather-failure";
@@ -665,12 +675,15 @@ export class WorkerDriver {
   }
 
   /** Stores results that a peer sent. Returns their sizes. */
-  #storeResults(results: Results): Map<Key, number> {
+  #storeResults(results: Results, incoming: IncomingFiles): Map<Key, number> {
+    const { store } = this.#parts;
     const kept = new StringMap<Key, number>();
-    for (const [key, value] of results) {
-      // Keep a value that is already stored: a client may have scattered the same key during the transfer.
-      if (!this.#parts.store.has(key)) this.#parts.store.set(key, detachedCopy(value));
+    for (const [key, value] of [...incoming.results, ...results]) {
       kept.set(key, value.nbytes);
+      // Keep a value that is already stored: a client may have scattered the same key during the transfer.
+      if (store.has(key)) continue;
+      if (!(value instanceof FilePayload)) store.set(key, detachedCopy(value));
+      else if (!incoming.adopt(key, value)) kept.delete(key);
     }
     return kept;
   }

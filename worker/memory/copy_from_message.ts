@@ -11,7 +11,7 @@ import { Slab } from "../../internal/v8/slab.ts";
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
 import { rejoined } from "../../protocol/framing/payload_shards.ts";
-import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 
 /** Maximum number of unrelated bytes that a stored result may keep alive. */
 const BLOCK_BYTES = 1024;
@@ -27,6 +27,11 @@ export function detachedCopy(received: Serialized): Serialized { // hot: per res
   const isConstant = Object.isFrozen(header); // a shared constant, not decoded from a message
   if (isConstant && !frames.some(retainsLargerBuffer)) return payload;
   return new Serialized(isConstant ? header : copied(header), copied(frames));
+}
+
+/** Returns a copy of a received header that does not reference the message's buffers. */
+export function detachedHeader(header: SerializedHeader): SerializedHeader {
+  return copied(header);
 }
 
 /** Returns a received payload with each large frame in one piece, and in a buffer of its own. */

@@ -6,11 +6,12 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Address, Key } from "../../protocol/messages/types/field_validators.ts";
 import type { DASK_REQUESTS } from "../../protocol/messages/requests/dask_scheduler_requests.ts";
-import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { getDataOfPeer, IncomingFiles } from "../memory/file_transfers.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -58,10 +59,12 @@ async function ask(
   keys: readonly Key[],
   signal: AbortSignal,
 ): Promise<Results | undefined> {
+  using incoming = new IncomingFiles(undefined, keys); // in memory, from where the store may spill them
   const request = (some: readonly Key[]) =>
-    pool.call(holder, WORKER_OPERATIONS.get_data, { keys: some, who: address }, signal);
+    getDataOfPeer(pool, holder, { keys: some, who: address }, signal, (part) => incoming.take(part));
   try {
-    return await getDataWithRetries(keys, request, platform, signal);
+    const results = await getDataWithRetries(keys, request, platform, signal);
+    return new StringMap([...results, ...incoming.results as Results]);
   } catch (error) {
     const isGone = [CommClosed, CommAuthError, TimeoutError].some((kind) => error instanceof kind);
     if (signal.aborted || !isGone) throw error;

@@ -169,6 +169,7 @@ function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): stri
   else if (isWorkerFull(m, ws)) found.push(`is saturated, with ${count(ws.busy, "task")}`);
   const obstacle = obstacleOf(m, ts, ws);
   if (obstacle === "memory") found.push("has too little memory for the task's inputs");
+  else if (obstacle === "disk") found.push("has had no room on its disk for the task");
   else if (obstacle === "unreachable") found.push("can't fetch the task's inputs");
   else if (obstacle !== null && found.length === 0) found.push(`is excluded by the constraint "${obstacle}"`);
   return found.length === 0 ? "can run it" : found.join("; ");

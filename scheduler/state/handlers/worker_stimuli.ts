@@ -16,6 +16,8 @@ import type {
   TaskErred,
   TaskFinished,
 } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { isDiskFull } from "../../../protocol/messages/types/disk_full.ts";
+import { mayRun, untriedDisks } from "../placement/constraints.ts";
 import { assert } from "../../../internal/assert.ts";
 import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
 import { recordRun } from "./run_accounting.ts";
@@ -155,7 +157,7 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
   assert(ts.processingOn === ws, "A task failed on a worker that it is not assigned to");
   ts.failures++;
   if (ts.limit !== null) noteRunStart(m, ts, message);
-  if (m.features.retries.mayRetry(ts, message)) {
+  if (movesFromFullDisk(m, ts, ws, message) || m.features.retries.mayRetry(ts, message)) {
     transition(m, ts, State.WAITING);
   } else {
     // The parser does not validate these fields; missing ones become null.
@@ -167,6 +169,20 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
     noteMissedTurn(ts, ws);
   }
   recordRun(m, ts, ws, message);
+}
+
+/** Seconds after which a task is tried again, if no worker that it could move to takes tasks now. */
+const FULL_DISK_SECONDS = 1;
+
+/** Whether a task has failed for lack of disk space, and has another worker left to try. It uses no retry. */
+function movesFromFullDisk(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): boolean {
+  if (!isDiskFull(message.exception_text) || !ts.mayRerun) return false;
+  if (ws.noDiskFor === null) m.emit({ event: "disk-full", worker: ws.address, name: ws.name });
+  (ws.noDiskFor ??= new WeakSet()).add(ts);
+  const others = untriedDisks(m, ts, ws);
+  if (others.length === 0) return false;
+  if (!others.some((other) => mayRun(m, ts, other))) m.features.retries.delay(ts, m.now + FULL_DISK_SECONDS);
+  return true;
 }
 
 /** Fails a task that can't be sent to its worker. */

@@ -160,6 +160,8 @@ export type SchedulerEvent =
   }
   /** A peer can't fetch results from the worker; `reason` names the peer. */
   | { readonly event: "worker-unreachable"; readonly worker: Address; readonly reason: string }
+  /** The worker's disk has had no room for a task, which moves to another worker. */
+  | { readonly event: "disk-full"; readonly worker: Address; readonly name: string }
   /** The worker lacks `count` results that it should hold. */
   | { readonly event: "worker-lacking"; readonly worker: Address; readonly count: number }
   | {

@@ -92,6 +92,8 @@ export interface HoldBackHooks {
 export interface RetryHooks {
   /** Returns whether a failed task is retried. If so, uses up one retry, and schedules the delay, if any. */
   mayRetry(ts: TaskState, failure: TaskErred): boolean;
+  /** Delays a task's next run until at least the time `at`. */
+  delay(ts: TaskState, at: number): void;
 }
 
 /** The position of a graph in the task order. */

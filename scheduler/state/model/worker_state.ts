@@ -223,6 +223,8 @@ export class WorkerState {
   fetchedBytes = 0;
   /** Number of tasks that were stolen from this worker. */
   returnedTasks = 0;
+  /** The tasks for which its disk has had no room; null if there never was one. */
+  noDiskFor: WeakSet<TaskState> | null = null;
   /** Time of its last message, in seconds since the epoch. */
   lastSeen: number;
   /** Metrics of its last heartbeat, or of its registration. */

@@ -31,6 +31,8 @@ export type Obstacle =
   | "resources"
   /** The task exceeds the worker's memory limit, or comes close to it while a larger worker exists. */
   | "memory"
+  /** The worker's disk has had no room for the task, and another worker may run it. */
+  | "disk"
   /** A task that may have crashed a worker would endanger other tasks. */
   | "suspect"
   /** The worker can't fetch one of the task's inputs. */
@@ -49,6 +51,7 @@ export function obstacleOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   if (!isNamed(m, ts, ws)) return "restrictions";
   if (ts.resources !== null && !hasResources(ws, ts.resources)) return "resources";
   if (!fitsInMemory(ts, ws) || risksRefusal(m, ts, ws)) return "memory";
+  if (ws.noDiskFor?.has(ts) && untriedDisks(m, ts, ws).some((other) => mayRun(m, ts, other))) return "disk";
   if (endangersOthers(m, ts, ws)) return "suspect";
   if (!canFetchInputs(m, ts, ws)) return "unreachable";
   return null;
@@ -102,6 +105,14 @@ export function largestIfTooSmall(m: SchedulerMachine, ts: TaskState): WorkerSta
     if (ws.status === "running" && ws.memoryLimit > (largest?.memoryLimit ?? 0)) largest = ws;
   }
   return largest;
+}
+
+/** Returns the workers, paused ones included, to which a task can move from the full disk of `ws`. */
+export function untriedDisks(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState[] {
+  return ws.pool.workers.filter((other) =>
+    !other.noDiskFor?.has(ts) && (other.status === "running" || other.status === "paused") &&
+    isPossibleWorker(m, ts, other) && fitsInMemory(ts, other) && canFetchInputs(m, ts, other)
+  );
 }
 
 /** Whether a task was on dying workers, and the next death would fail it (`suspects.ts`). */

@@ -59,3 +59,8 @@ export function link(target: string, kind: "symlinkSync" | "linkSync"): Parts {
   Deno[kind](target, path);
   return new Parts([partOfFile(path, { rows: 1, bytes: 1 }, () => "")]);
 }
+
+/** Returns the size of each part, on a worker that may have no folder for tasks. */
+export function sizes(input: RangeOf<Parts>): number[] {
+  return partsIn(input).parts.map((part) => bytesOfPart(part).length);
+}

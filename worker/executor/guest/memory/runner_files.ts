@@ -13,6 +13,7 @@ import {
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { FileFrame, FilePayload, SLICE_BYTES } from "../../../../runtime/memory/file_frames.ts";
 import { OnDemandFolder } from "../../../../runtime/memory/scratch_directory.ts";
+import { sum } from "../../../../internal/sum.ts";
 import { runtime } from "../../../../internal/js_runtime_compat.ts";
 import type { RunnerFile } from "../../channel/packed_files.ts";
 import type { RunnerDisk } from "../../task_settings.ts";
@@ -79,7 +80,8 @@ export class RunnerFiles {
       frame instanceof FileFrame && kept.has(frame.file);
     const frames: readonly (Uint8Array | SlicedFrame)[] = result.frames;
     if (frames.every(isKept)) return new FilePayload(result.header, frames);
-    if (result.nbytes > (this.#disk?.maxBytes ?? Infinity)) return undefined;
+    const unwritten = sum(frames, (frame) => isKept(frame) ? 0 : frame.byteLength);
+    if (unwritten > (this.#disk?.maxBytes ?? Infinity)) return undefined;
     try {
       const file = this.#folder.newFile();
       kept.add(file);
