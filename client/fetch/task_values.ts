@@ -87,6 +87,18 @@ export class TaskValues {
     }
   }
 
+  /** See {@linkcode FutureOwner.partsOf}. */
+  partsOf(state: KeyState, isRead: boolean): KeyState["parts"] {
+    const { parts } = state;
+    if (parts === undefined || !isRead) return parts;
+    this.#machine.handle([{ op: "begin-read", keyRefs: [state] }, {
+      op: "end-read",
+      keyRefs: [state],
+      isRead,
+    }]);
+    return parts;
+  }
+
   /** Whether the result of an ended task is available: it was fetched, or this client still holds its key. */
   #isAvailable(state: KeyState, fetched: Fetched): boolean {
     if (state.ended && state.status !== "finished") return false;

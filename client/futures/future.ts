@@ -60,6 +60,12 @@ export interface FutureOwner {
    * window as `ahead`.
    */
   fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: PrefetchWindow): Promise<unknown[]>;
+  /**
+   * Returns the sizes of the parts of a finished task's result; undefined if they are not known.
+   *
+   * @param isRead Whether that counts as reading the result, which then must not change.
+   */
+  partsOf(state: KeyState, isRead: boolean): KeyState["parts"];
   /** Calls `listener` with each task that fails or is cancelled, until the result is disposed of. */
   onFailure(listener: (state: KeyState) => void): Disposable;
   /** Cancels the tasks; see {@linkcode Future.cancel}. */

@@ -264,6 +264,10 @@ export class SessionTasks implements TaskRegistry {
     return this.#values.fetch(states, wait, ahead);
   }
 
+  partsOf(state: KeyState, isRead: boolean): KeyState["parts"] {
+    return this.#values.partsOf(state, isRead);
+  }
+
   errorOf(state: KeyState): Error {
     this.failures.markReceived(state);
     if (state.status === "error") {

@@ -675,7 +675,7 @@ export class ClientState {
     this.#sent.clear();
   }
 
-  #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
+  #keyInMemory({ key, workers, result, nbytes, parts }: KeyInMemory): void { // hot: per task
     const record = this.#reported(key);
     if (record === undefined) return;
     // Record a change only if the holders differ, because the scheduler repeats this report for each new
@@ -686,6 +686,7 @@ export class ClientState {
     }
     if (result !== undefined) record.result = result;
     record.nbytes = nbytes;
+    record.parts = parts;
     record.isDeferred = false;
     this.#end(record, "finished");
   }
@@ -740,7 +741,7 @@ export class ClientState {
       .filter(({ status }) => status === "finished");
     for (const record of finished) {
       this.#changing(record)?.defer();
-      record.result = undefined;
+      record.result = record.parts = undefined;
     }
     this.#request(finished.filter(({ mustBeRequested }) => mustBeRequested));
   }

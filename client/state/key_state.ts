@@ -6,6 +6,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { Blame } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/field_validators.ts";
+import type { ReportedPart } from "../../protocol/messages/types/part_ranges.ts";
 
 /** Status of a task as its client knows it, with Dask's names. */
 export type FutureStatus = "pending" | "finished" | "error" | "cancelled" | "lost";
@@ -43,6 +44,8 @@ export interface KeyState extends KeyRefId {
   readonly result: Uint8Array | undefined;
   /** Size in bytes of a result that has to be fetched; Infinity if the scheduler did not report it. */
   readonly nbytes: number;
+  /** The sizes of the parts of a result, if it is in parts and the scheduler has reported them. */
+  readonly parts: readonly ReportedPart[] | undefined;
   /** Error payload of a failed task. */
   readonly exception: unknown;
   /** The task and worker that raised the error, if the scheduler reported them. */
@@ -131,6 +134,10 @@ export class KeyRef implements KeyState {
     return this.record.nbytes ?? Infinity;
   }
 
+  get parts(): readonly ReportedPart[] | undefined {
+    return this.record.parts;
+  }
+
   get exception(): unknown {
     return this.record.exception;
   }
@@ -201,6 +208,7 @@ export class KeyRecord {
   workers: readonly Address[] = NO_WORKERS;
   result: Uint8Array | undefined = undefined;
   nbytes: number | undefined = undefined;
+  parts: readonly ReportedPart[] | undefined = undefined;
   exception: unknown = undefined;
   blame: Blame | undefined = undefined;
   reason: string | undefined = undefined;
@@ -327,7 +335,7 @@ export class KeyRecord {
     this.status = status;
     this.isDeferred = false;
     this.workers = NO_WORKERS;
-    this.result = undefined;
+    this.result = this.parts = undefined;
     this.exception = undefined;
     this.blame = undefined;
   }

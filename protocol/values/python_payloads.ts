@@ -11,8 +11,9 @@ import { joinBytes, joinFrames } from "../framing/payload_shards.ts";
 import { encodePickle } from "../pickle/encode.ts";
 import { encodePlain } from "../msgpack/plain_encode.ts";
 import { valueForPython } from "./python/convert.ts";
-import { Serialized } from "../msgpack/serialized.ts";
+import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 import { deserializeValue } from "./serialize.ts";
+import { PARTS_SERIALIZER } from "./parts.ts";
 
 /** Up to this size, converting a columnar body here is faster than compiling its decoder in Python. */
 const CONVERTED_BYTES_MAX = 16 * 1024;
@@ -35,6 +36,9 @@ export function pickleValue(value: unknown): Serialized {
 export function convertForPython(payload: Serialized): Serialized {
   const { serializer } = payload.header;
   if (serializer === "javascript") return convertJavascript(payload);
+  if (serializer === PARTS_SERIALIZER) {
+    throw new SerializationError("Python can't read the rows of a Bag or Table");
+  }
   if (serializer !== "msgpack") return payload;
   const frame = joinBytes(joinFrames(payload));
   return isContainer(frame[0] ?? 0) ? picklePayload(packMsgpack(frame)) : payload;

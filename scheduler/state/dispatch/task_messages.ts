@@ -84,18 +84,19 @@ function inputsFor(
 ): Input[] {
   const isFullyConnected = m.features.reachability.isFullyConnected(m.now);
   return needed.map((dts) => {
+    const nbytes = ts.bytesTakenOf(dts, dts.nbytes);
     if (dts.whoHas.size > SPARE_HOLDERS && dts.whoHas.has(ws)) {
-      return [dts.key, dts.nbytes, spare(m, dts, ws)];
+      return [dts.key, nbytes, spare(m, dts, ws)];
     }
     if (dts.whoHas.size > 0) {
       const { list } = dts.whoHas;
       const reached = isFullyConnected
         ? list
         : list.filter((holder) => m.features.reachability.failure(ws, holder) === undefined);
-      return [dts.key, dts.nbytes, sourcesFor(ws, reached)];
+      return [dts.key, nbytes, sourcesFor(ws, reached)];
     }
     assert(ts.processingOn === null, "An assigned task has an input that is not in memory");
-    return [dts.key, dts.nbytes, ws.addresses]; // the input is being computed on this worker
+    return [dts.key, nbytes, ws.addresses]; // the input is being computed on this worker
   });
 }
 
@@ -141,9 +142,10 @@ export function reportToWanters(m: SchedulerMachine, ts: TaskState, report: Clie
 export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory { // hot: per task
   const workers = holders(ts);
   assert(workers.length > 0, "A result reported as in memory has no holder");
-  return result === undefined
-    ? { op: "key-in-memory", key: ts.key, type: ts.type, workers, nbytes: ts.size }
-    : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
+  const { key, type, parts } = ts;
+  if (result !== undefined) return { op: "key-in-memory", key, type, workers, result };
+  const report = { op: "key-in-memory", key, type, workers, nbytes: ts.size } as const;
+  return parts === null ? report : { ...report, parts };
 }
 
 /**

@@ -172,9 +172,10 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
     if (dts.whoHas.has(ws)) continue;
     const needed = ws.needsWhat.get(dts) ?? 0;
     ws.setNeeded(dts, needed + 1);
-    if (needed === 0) {
-      ws.networkBytes += dts.size;
-      ws.pool.networkBytes += dts.size;
+    if (needed === 0 || ts.takesRangeOf(dts)) {
+      const nbytes = ts.bytesTakenOf(dts);
+      ws.networkBytes += nbytes;
+      ws.pool.networkBytes += nbytes;
     }
   }
   checkIdleSaturated(m, ws);
@@ -209,23 +210,20 @@ export function exitProcessing(m: SchedulerMachine, ts: TaskState): WorkerState 
     ws.claims.delete(ts, wasRecalled ? undefined : m.now);
     updateOverclaimed(ws);
   }
-  if (ws.needsWhat.size > 0) { for (const dts of ts.dependencies.list) needLess(dts, ws); }
+  if (ws.needsWhat.size > 0) { for (const dts of ts.dependencies.list) needLess(dts, ws, ts); }
   if (ws.hasLeft) return null;
   checkIdleSaturated(m, ws);
   return ws;
 }
 
-/** Decrements the number of a worker's tasks that need it to fetch a result. */
-export function needLess(ts: TaskState, ws: WorkerState): void {
+/** Decrements the number of a worker's tasks that need it to fetch a result, which `taker` took. */
+export function needLess(ts: TaskState, ws: WorkerState, taker: TaskState): void {
   const needed = ws.needsWhat.get(ts);
   if (needed === undefined) return;
   assert(needed > 0, "A result is in `needsWhat`, but no task needs it");
-  if (needed > 1) {
-    ws.setNeeded(ts, needed - 1);
-  } else {
-    ws.needsWhat.delete(ts);
-    subtractNetwork(ws, ts.size);
-  }
+  if (needed > 1) ws.setNeeded(ts, needed - 1);
+  else ws.needsWhat.delete(ts);
+  if (needed === 1 || taker.takesRangeOf(ts)) subtractNetwork(ws, taker.bytesTakenOf(ts));
 }
 
 function countTask(ts: TaskState, ws: WorkerState): void {

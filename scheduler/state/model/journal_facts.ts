@@ -197,6 +197,8 @@ export interface ProgressFact {
   readonly typeOf: readonly number[];
   /** Checksums that recomputed results must have; null for none. Default: none. */
   readonly checksums?: readonly (number | null)[];
+  /** Rows, uncompressed bytes and stored bytes of each part of the results; null for none. Default: none. */
+  readonly parts?: readonly (readonly (readonly [number, number, number])[] | null)[];
   /** Sums of {@linkcode RESULT_FLAGS}. Default: `seen` for each task with a size. */
   readonly flags?: readonly number[];
   /** Null for a task to which nothing unusual has happened. */

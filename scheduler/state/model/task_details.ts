@@ -17,6 +17,8 @@ import {
   type Rate,
   type TaskLimit,
 } from "../../../protocol/messages/types/task_limit.ts";
+import type { ReportedPart } from "../../../protocol/messages/types/part_ranges.ts";
+import type { PartRange } from "../../../protocol/values/parts.ts";
 
 /** The error of a failed task, as sent to clients. */
 export type ErrorPayload = ClientTaskErred["exception"];
@@ -111,6 +113,8 @@ export class TaskDetails {
   erredOn: Address[] | null = null;
   lost: LostValue | null = null;
   unreachableHolders: Set<Address> | null = null;
+  ranges: ReadonlyMap<Key, PartRange> | null = null;
+  parts: readonly ReportedPart[] | null = null;
 
   /** Whether several tasks share this record. If so, it must not be modified. */
   isShared = true;
@@ -343,5 +347,21 @@ export class DetailedTask {
   }
   set unreachableHolders(value: Set<Address> | null) {
     if (value !== this.#details.unreachableHolders) this.#own().unreachableHolders = value;
+  }
+
+  /** The inputs of which the task takes only a range of parts, by key; null for none. */
+  get ranges(): ReadonlyMap<Key, PartRange> | null {
+    return this.#details.ranges;
+  }
+  set ranges(value: ReadonlyMap<Key, PartRange> | null) {
+    if (value !== this.#details.ranges) this.#own().ranges = value;
+  }
+
+  /** The sizes of the result's parts; null unless it is in parts. */
+  get parts(): readonly ReportedPart[] | null {
+    return this.#details.parts;
+  }
+  set parts(value: readonly ReportedPart[] | null) {
+    if (value !== this.#details.parts) this.#own().parts = value;
   }
 }

@@ -22,6 +22,7 @@ import type { WorkerPool } from "./worker_pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { WorkerState } from "./worker_state.ts";
+import { nbytesIn, rangesIn } from "../../../protocol/messages/types/part_ranges.ts";
 
 /** States as small numbers, the indexes of the table of transitions. */
 export const State = {
@@ -233,6 +234,7 @@ export class TaskState extends DetailedTask {
     );
     this.#work = isOfFunction ? runSpec[1] : runSpec;
     this.references = isOfFunction && runSpec[2].length > 0 ? runSpec[2] : NO_REFERENCES;
+    if (this.references !== NO_REFERENCES) this.ranges = rangesIn(this.references);
     this.pool = pool;
     this.group = group;
     // The rank is stored in three fields, because an array per task would cost memory and comparison time.
@@ -303,6 +305,19 @@ export class TaskState extends DetailedTask {
   /** Size of the result, or the assumed size. */
   get size(): number {
     return this.nbytes >= 0 ? this.nbytes : this.group.rules.dataSize;
+  }
+
+  /** Whether the task takes only a range of an input. No other task gains from the fetch of that range. */
+  takesRangeOf(input: TaskState): boolean { // hot: per input
+    return this.ranges?.has(input.key) === true;
+  }
+
+  /** Returns the bytes that the task takes of an input, given that all of it has `whole` bytes. */
+  bytesTakenOf(input: TaskState, whole: number = input.size): number { // hot: per input
+    const range = this.ranges?.get(input.key);
+    return range === undefined || input.parts === null
+      ? whole
+      : Math.min(nbytesIn(input.parts, range), whole);
   }
 
   /** Sets the size of the result, and updates the sums of its holders. */
@@ -451,10 +466,10 @@ export function comparePriority(left: TaskState, right: TaskState): number {
     left.sequence - right.sequence;
 }
 
-/** Returns the bytes of all inputs of a task, as far as they are known. */
+/** Returns the bytes that a task takes of its inputs, as far as they are known. */
 export function inputBytes(ts: TaskState): number { // hot: per task
   let nbytes = 0;
-  for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
+  for (const dts of ts.dependencies.list) nbytes += ts.bytesTakenOf(dts, Math.max(dts.nbytes, 0));
   return nbytes;
 }
 

@@ -49,10 +49,11 @@ export class Plan {
   add(ts: TaskState, ws: WorkerState): void {
     const change = this.#change(ts, ws, 1);
     for (const dts of ts.dependencies.list) {
-      if (dts.whoHas.has(ws) || ws.needsWhat.has(dts) || change.inputs.has(dts)) continue;
+      if (dts.whoHas.has(ws) || isComing(ts, dts, ws, change)) continue;
+      const nbytes = ts.bytesTakenOf(dts);
       change.inputs.add(dts);
-      change.networkBytes += dts.size;
-      this.networkBytes += dts.size;
+      change.networkBytes += nbytes;
+      this.networkBytes += nbytes;
     }
   }
 
@@ -73,6 +74,13 @@ export class Plan {
     }
     return change;
   }
+}
+
+/** Whether a worker is fetching what a task takes of an input. Each task is taken to have its own range. */
+// hot: per input
+function isComing(ts: TaskState, input: TaskState, ws: WorkerState, change: Readonly<LoadChange>): boolean {
+  if (ts.takesRangeOf(input)) return ts.processingOn === ws;
+  return ws.needsWhat.has(input) || change.inputs.has(input);
 }
 
 /** The plan without any moves. It is never changed. */
@@ -162,15 +170,15 @@ export function fetchTime(m: SchedulerMachine, ts: TaskState, ws: WorkerState, p
   let latency = 0;
   for (const dts of ts.dependencies.list) {
     if (dts.whoHas.size === 0 || dts.whoHas.has(ws)) continue;
-    const isComing = ws.needsWhat.has(dts) || change.inputs.has(dts);
     // A fetch that is under way is part of the worker's occupancy, and so of the wait for a thread.
-    if (isComing && isBusy) continue;
+    if (isBusy && isComing(ts, dts, ws, change)) continue;
+    const size = ts.bytesTakenOf(dts);
     // Other workers may be fetching the same input over its holders' links. The scheduler does not count
     // them, so use an upper bound: all that other workers fetch, or one copy for each other dependent.
     const copies = Math.min(dts.waiters.size, pool.running.size) - 1;
-    const shared = Math.max(Math.min(fetchedByOthers, copies * dts.size), 0) / dts.whoHas.size;
+    const shared = Math.max(Math.min(fetchedByOthers, copies * size), 0) / dts.whoHas.size;
     const slowdown = slowdownOf(dts);
-    nbytes += slowdown * (dts.size + shared);
+    nbytes += slowdown * (size + shared);
     latency = Math.max(latency, slowdown * FETCH_LATENCY[pool.runtime]);
   }
   return latency + nbytes / m.bandwidth;
@@ -178,15 +186,17 @@ export function fetchTime(m: SchedulerMachine, ts: TaskState, ws: WorkerState, p
 
 /**
  * Returns a task's share of the seconds that a worker would spend on new fetches. The cost of an input is
- * divided among the tasks that wait for it, because one fetch can serve them all. The latency counts only
- * for a busy worker, whose other tasks compete with the fetch.
+ * divided among the tasks that wait for it, because one fetch can serve them all; the bytes of a range are
+ * not. The latency counts only for a busy worker, whose other tasks compete with the fetch.
  */
 export function transferCost(m: SchedulerMachine, ts: TaskState, ws: WorkerState, plan: Plan): number {
   const latency = hasFreeThread(ws, plan) ? 0 : FETCH_LATENCY[ws.pool.runtime];
   let seconds = 0;
   for (const dts of ts.dependencies.list) {
-    if (dts.whoHas.has(ws) || ws.needsWhat.has(dts)) continue;
-    seconds += slowdownOf(dts) * (latency + dts.size / m.bandwidth) / Math.max(dts.waiters.size, 1);
+    if (dts.whoHas.has(ws) || isComing(ts, dts, ws, NO_CHANGE)) continue;
+    const waiters = Math.max(dts.waiters.size, 1);
+    const share = ts.takesRangeOf(dts) ? ts.bytesTakenOf(dts) : dts.size / waiters;
+    seconds += slowdownOf(dts) * (latency / waiters + share / m.bandwidth);
   }
   return seconds;
 }

@@ -144,6 +144,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   m.features.fairShare.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
+  // A worker that has only fetched the result reports neither a checksum nor its parts.
+  if (finished.checksum !== undefined) ts.parts = finished.parts ?? null;
   exitProcessing(m, ts);
   noteProgress(m, ws);
   noteMissedTurn(ts, ws);
@@ -158,6 +160,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   recommendDependents(m, ts);
   for (const dts of ts.dependencies.list) {
     ts.needsScattered ||= dts.isData || dts.needsScattered;
+    if (ts.takesRangeOf(dts) && !dts.whoHas.has(ws)) ws.fetchedBytes += ts.bytesTakenOf(dts);
     dts.removeWaiter(ts);
     if (!dts.needed) m.recommendations.add(dts, State.RELEASED);
   }

@@ -259,7 +259,7 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
   const lost = ts.lost ?? { key: ts.key, worker: null };
   for (const dts of ts.dependents.list) {
     dts.lost ??= lost;
-    if (dts.processingOn !== null) needLess(ts, dts.processingOn);
+    if (dts.processingOn !== null) needLess(ts, dts.processingOn, dts);
     dts.removeDependency(ts);
     m.journal?.inputsChanged(dts);
     dts.removeWaitingOn(ts);

@@ -13,7 +13,7 @@ import { STEPS } from "../../../protocol/messages/types/collection_tasks.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { check } from "../../../testing/world/world.ts";
 import type { Setting } from "./setting.ts";
-import { bodyOf, type Definition, NO_ARGUMENTS, unpackValue } from "./workload.ts";
+import { bodyOf, type Definition, NO_ARGUMENTS, referencesOf, unpackValue } from "./workload.ts";
 
 /** The impure tasks of one program. */
 export class ImpureTasks {
@@ -114,8 +114,8 @@ export class ImpureTasks {
     this.#release(made.slice(0, -1).filter(() => random.chance(0.4)));
   }
 
-  #submit({ key, hash, dependencies }: Definition, annotations = {}): KeyState {
-    const references = dependencies.map((one, i) => [one.key, i] as const);
+  #submit(definition: Definition, annotations = {}): KeyState {
+    const [{ key, hash, dependencies }, references] = [definition, referencesOf(definition)];
     this.#setting.world.note(`${this.#name} submits ${key}(${references.map(([name]) => name)})`);
     const inputs = dependencies.flatMap((one) => this.#held.get(one) ?? []);
     return this.#session.tasks.submit(

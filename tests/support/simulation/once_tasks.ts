@@ -10,7 +10,7 @@ import { CommClosed } from "../../../comm/core/errors.ts";
 import { DistributedError } from "../../../internal/errors.ts";
 import { NOT_RERUN_CODE } from "../../../protocol/messages/types/not_rerun.ts";
 import type { Setting } from "./setting.ts";
-import { bodyOf, type Definition, NO_ARGUMENTS } from "./workload.ts";
+import { bodyOf, type Definition, NO_ARGUMENTS, referencesOf } from "./workload.ts";
 
 /** The tasks of one program. Other programs never see them. */
 export class OnceTasks {
@@ -51,9 +51,8 @@ export class OnceTasks {
     const isOnce = world.random.chance(0.7);
     const definition = isOnce ? catalogue.makeOnce(inputs) : catalogue.makeImpure("beside", inputs);
     const { key, hash } = definition;
-    const references = inputs.map((one, i) => [one.key, i] as const);
     world.note(`${this.#name} submits ${key}(${inputs.map((one) => one.key)})`);
-    const row = [key, NO_ARGUMENTS, references] as const;
+    const row = [key, NO_ARGUMENTS, referencesOf(definition)] as const;
     const annotations = isOnce ? { rerun: false } as const : {};
     const fn = { hash, body: bodyOf(hash) };
     this.#held.set(definition, this.#session.tasks.submit(fn, row, annotations, this.#statesOf(inputs)));

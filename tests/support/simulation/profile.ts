@@ -54,6 +54,8 @@ export interface Profile {
   readonly impure: number;
   /** How often programs use tasks with `rerun: false`, compared to other tasks. */
   readonly once: number;
+  /** Share of results that are in parts, of which most tasks take a range. Python's roles are then absent. */
+  readonly parts: number;
   /** Seconds after which a silent peer is given up. */
   readonly silence: number;
   /** How many times more tasks are in graphs that can run at a time. */
@@ -84,6 +86,7 @@ export function makeProfile(random: Random, changes: Partial<Profile>): Profile 
     ...profileByLot(random),
     ...(changes.journal ?? 0) > 0 && journalByLot(random),
     ...changes,
+    ...(changes.parts ?? 0) > 0 && { pythonShare: 0 },
   };
   // As in Dask, Python's roles wait for ever for who does not answer.
   return profile.pythonShare > 0 ? { ...profile, unreachable: 0 } : profile;
@@ -141,6 +144,7 @@ function profileByLot(random: Random): Profile {
     sharing: sometimes(0.4, 0.5),
     impure: 0,
     once: 0,
+    parts: 0,
     silence: 2,
     breadth: random.pick([1, 1, 4]),
     manyInputs: random.pick([1, 2, 4, 32]),

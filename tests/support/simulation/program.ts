@@ -35,6 +35,7 @@ import {
   errorTextOf,
   NO_ARGUMENTS,
   PYTHON_FUNCTION,
+  referencesOf,
   unpackValue,
 } from "./workload.ts";
 import { check, SimulationFailure } from "../../../testing/world/world.ts";
@@ -674,7 +675,7 @@ export class Program {
     ) {
       this.#resubmitted.add(key);
     }
-    const references = dependencies.map((one, i) => [one.key, i] as const);
+    const references = referencesOf(definition);
     // Its Python worker tells the scheduler which tasks of a client of Python's are not Python's.
     const isPickled = this.isOfPython || definition.runtime === "python";
     const spec = isPickled ? pythonTask(key, NO_ARGUMENTS, dependencies.map((one) => one.key)) : NO_ARGUMENTS;

@@ -96,6 +96,18 @@ export const SERIES: readonly Series[] = [
     last: 60,
   },
   {
+    what: "with results in parts",
+    options: { steps: 80, profile: { parts: 0.6, impure: 0.4, churn: 0.7 } },
+    tested: 25,
+    last: 150,
+  },
+  {
+    what: "with results in parts, if a scheduler with a journal crashes",
+    options: { steps: 60, profile: { parts: 0.6, impure: 0.4, journal: 1 } },
+    tested: 10,
+    last: 60,
+  },
+  {
     what: "with tasks that may not rerun",
     options: { steps: 80, profile: { once: 0.7, churn: 0.7 } },
     tested: 15,

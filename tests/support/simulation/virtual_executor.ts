@@ -16,7 +16,17 @@ import { check } from "../../../testing/world/world.ts";
 import { CheckedExecutor } from "./checked_executor.ts";
 import type { Setting } from "./setting.ts";
 import type { Behaviour } from "./virtual_runner.ts";
-import { type Definition, errorTextOf, unpackResult, unpackValue, versionIn } from "./workload.ts";
+import {
+  type Definition,
+  errorTextOf,
+  positionsIn,
+  rangeTaken,
+  unpackResult,
+  unpackValue,
+  versionIn,
+} from "./workload.ts";
+import { taskKeyOf } from "../../../protocol/messages/types/part_ranges.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 /** The threads or processes of one worker. */
 export class VirtualExecutor extends CheckedExecutor {
@@ -106,15 +116,24 @@ function behaviourOf(setting: Setting, role: SimulatedProcess, slowness: number)
 }
 
 /** Each input is the argument of its position. */
-function inputsOf(
-  { dependencies }: Definition,
-  { dependencies: given, carried }: ExecutionRequest,
-): number[] {
-  const args = dependencies.map((): unknown => null);
+function inputsOf(definition: Definition, { dependencies: given, carried }: ExecutionRequest): number[] {
+  const args = definition.dependencies.map((): unknown => null);
   if (carried !== undefined) placeCarried(args, carried);
-  return dependencies.map((one, i) =>
-    args[i] === null ? unpackResult(given.find(([name]) => name === one.key)?.[1]) : unpackValue(args[i])
-  );
+  return definition.dependencies.map((one, i) => {
+    if (args[i] !== null) return unpackValue(args[i]);
+    const payload = given.find(([name]) => taskKeyOf(name) === one.key)?.[1] as Serialized | undefined;
+    const range = rangeTaken(definition, one);
+    if (payload !== undefined && range !== undefined) {
+      const positions = positionsIn(payload);
+      const isExact = positions.length === range[1] - range[0] &&
+        positions.every((at, j) => at === range[0] + j);
+      check(
+        isExact,
+        () => `"${definition.key}" takes ${range.join(":")} of "${one.key}", but got ${positions}`,
+      );
+    }
+    return unpackResult(payload);
+  });
 }
 
 function errorOf(key: Key): Error {

@@ -7,13 +7,15 @@ import { check } from "../../../testing/world/world.ts";
 import type { FunctionBody } from "../../../client/state/stimulus.ts";
 import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
+import type { Reference, Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Random } from "../../../internal/random.ts";
 import { fnv1a } from "../../../internal/hash.ts";
 import type { Profile } from "./profile.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
+import { rangeName } from "../../../protocol/messages/types/part_ranges.ts";
+import { type PartRange, Parts } from "../../../protocol/values/parts.ts";
 
 const LARGE_BYTES = 300_000;
 const PADDING = "x".repeat(LARGE_BYTES);
@@ -59,10 +61,28 @@ export interface Definition {
   readonly isSynchronous: boolean;
   /** Bytes of its result. */
   readonly nbytes: number;
+  /** Number of the parts of its result. Default: it is not in parts. */
+  readonly parts?: number;
   /** Runs that fail before one does not, if it is flaky. */
   readonly failures: number;
   /** Names of this task and all that it depends on. */
   readonly closure: ReadonlySet<Key>;
+}
+
+/** Returns the range that a task takes of an input; undefined if it takes all of it. */
+export function rangeTaken({ key }: Definition, { key: input, parts }: Definition): PartRange | undefined {
+  const lot = fnv1a(`${key} ${input}`) >>> 0;
+  if (parts === undefined || lot % 5 === 0) return undefined;
+  const start = (lot >>> 8) % parts;
+  return [start, Math.min(start + 1 + (lot >>> 16) % 2, parts)];
+}
+
+/** Returns the references of a task. Each input is the argument of its position. */
+export function referencesOf(definition: Definition): Reference[] {
+  return definition.dependencies.map((one, i) => {
+    const range = rangeTaken(definition, one);
+    return range === undefined ? [one.key, i] : [one.key, i, rangeName(range)];
+  });
 }
 
 /** The body of a function. */
@@ -130,8 +150,26 @@ function packValue(value: number, nbytes: number, isPlain: boolean): Serialized 
   }
 }
 
-/** The number in a value that {@linkcode packValue} made; -1 if it is something else. */
+/** Returns a number as a result in `count` parts. Each has the number, and then its own position. */
+function packParts(value: number, nbytes: number, count: number): Serialized {
+  return serializeValue(
+    new Parts(Array.from({ length: count }, (_, i) => {
+      const words = new Uint32Array(2 + Math.ceil(nbytes / 4 / count)).fill(i).fill(value, 0, 1);
+      return { frame: new Uint8Array(words.buffer), rows: 1, bytes: words.byteLength };
+    })),
+  );
+}
+
+/** Returns the positions of the parts in a result that {@linkcode packParts} made. */
+export function positionsIn(payload: Serialized): number[] {
+  return (deserializeValue(payload) as Parts).parts.map(({ frame }) =>
+    unpackValue((frame as Uint8Array).subarray(4))
+  );
+}
+
+/** The number in a value that `packValue` or `packParts` made; -1 if it is something else. */
 export function unpackValue(value: unknown): number {
+  if (value instanceof Parts) return unpackValue(value.parts[0]?.frame);
   if (value instanceof Uint32Array) return value[0] ?? -1;
   if (value instanceof Uint8Array) return unpackValue(new Uint32Array(value.slice(0, 4).buffer));
   const first: unknown = Array.isArray(value) ? value[0] : undefined;
@@ -155,13 +193,13 @@ export class Catalogue {
   readonly #runs: Map<Key, Run[]> = new Map();
   /** Whether each task that {@linkcode Catalogue.makeOnce} made has started. */
   readonly #hasStarted: Map<Key, boolean> = new Map();
-  readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">;
+  readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare" | "parts">;
   #count = 0;
 
   /** Tasks fail, and are Python's, as often as `profile` says. */
   constructor(
     random: Random,
-    profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">,
+    profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare" | "parts">,
   ) {
     this.#random = random;
     this.#profile = profile;
@@ -192,10 +230,11 @@ export class Catalogue {
   }
 
   /** Returns the result of a run with these inputs. The simulated roles of Python read only plain data. */
-  resultOf({ key, kind, nbytes }: Definition, inputs: readonly number[]): Serialized {
+  resultOf({ key, kind, nbytes, parts }: Definition, inputs: readonly number[]): Serialized {
     const runs = this.#runs.get(key);
     const value = mixValue(key, kind === "random" ? [...inputs, runs?.length ?? 0] : inputs);
     runs?.push({ inputs, value });
+    if (parts !== undefined) return packParts(value, nbytes, parts);
     return packValue(value, nbytes, this.#profile.pythonShare > 0);
   }
 
@@ -372,6 +411,7 @@ export class Catalogue {
       nbytes: this.#nbytes(),
       failures: kind === "flaky" ? 1 + random.below(2) : 0,
       closure,
+      ...this.#profile.parts > 0 && random.chance(this.#profile.parts) && { parts: 1 + random.below(5) },
     };
     this.#definitions.set(key, definition);
     return definition;

@@ -7,6 +7,9 @@ import { taskFinished, updateGraph } from "../../../../tests/support/scheduler/s
 import type { Fact } from "../../model/journal_facts.ts";
 import { REJOIN_SECONDS } from "./absent_workers.ts";
 import { machineOf } from "../../scheduler_state.ts";
+import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { rangeName } from "../../../../protocol/messages/types/part_ranges.ts";
+import { inputBytes, type TaskState } from "../../model/task_state.ts";
 
 function commitAndRestart(f: JournalFixture): void {
   f.commit();
@@ -32,6 +35,22 @@ Deno.test("openJournal sends a rejoining worker its lists, and accepts the resul
   const [[key, runId]] = assigned?.["runs"] as [[string, number]];
   f.worker(A, taskFinished(key, runId));
   assertEquals([key, f.task("y")?.stateName], ["y", "memory"]);
+});
+
+Deno.test("openJournal restores the sizes of parts, and the range that a task takes", () => {
+  const f = new JournalFixture();
+  const graph = updateGraph([["x"], ["y", ["x"]]]);
+  const ranged = graph.groups.map((group) => ({
+    ...group,
+    tasks: group.tasks.map((
+      [key, args, inputs],
+    ) => [key, args, inputs.map((one) => [...one, rangeName([1, 2])])]),
+  }));
+  f.send({ ...graph, groups: ranged });
+  const finished = taskFinished("x", f.task("x")?.runId as number, 900) as TaskFinished;
+  f.worker(A, { ...finished, checksum: 1, parts: [[1, 800, 800], [1, 100, 100]] });
+  commitAndRestart(f);
+  assertEquals(inputBytes(f.task("y") as TaskState), 100);
 });
 
 Deno.test("openJournal believes no result of a run that began after the last commit", () => {

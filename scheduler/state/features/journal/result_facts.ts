@@ -19,7 +19,7 @@ export function flagsOf(ts: TaskState): number { // hot: per task
   return flags | computed | (isSeen ? seen : 0);
 }
 
-/** Restores the checksum and flags of the task at `index` in a page. All tasks must have their inputs. */
+/** Restores what is known of the result of the task at `index` in a page. All must have their inputs. */
 export function restoreFlags(
   m: SchedulerMachine,
   ts: TaskState,
@@ -28,6 +28,7 @@ export function restoreFlags(
 ): void {
   const flags = progress.flags?.[index] ?? (ts.nbytes >= 0 ? computed | seen : 0);
   ts.checksum = progress.checksums?.[index] ?? null;
+  ts.parts = progress.parts?.[index] ?? null;
   ts.hasChanged = (flags & changed) !== 0;
   ts.mayHaveStarted = (flags & started) !== 0;
   ts.needsScattered = (flags & scattered) !== 0;

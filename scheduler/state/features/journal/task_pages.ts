@@ -192,6 +192,7 @@ function progressOf(m: JournaledMachine, entries: readonly Entry[]): ProgressFac
     sizes: tasks.map(({ nbytes }) => nbytes),
     typeOf: tasks.map(({ type }) => type === null ? -1 : types.indexOf(type, (same) => same)),
     checksums: tasks.map(({ checksum }) => checksum),
+    ...tasks.some(({ parts }) => parts !== null) && { parts: tasks.map(({ parts }) => parts) },
     flags: tasks.map(flagsOf),
     histories: entries.map((entry) => historyOf(m, entry)),
     peers: peers.values,

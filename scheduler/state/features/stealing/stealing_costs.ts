@@ -27,10 +27,10 @@ export class MoveTotals {
 }
 
 /** Returns the cost level of moving a task, an index into `COST_MULTIPLIERS`; 0 if it has no inputs. */
-export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState): number {
+export function levelOf(m: SchedulerMachine, ts: TaskState): number {
   let nbytes = 0;
-  for (const dts of dependencies.list) nbytes += slowdownOf(dts) * dts.size;
+  for (const dts of ts.dependencies.list) nbytes += slowdownOf(dts) * ts.bytesTakenOf(dts);
   if (nbytes === 0) return 0;
-  const ratio = nbytes / m.bandwidth / Math.max(group.prefix.duration, 1e-6);
+  const ratio = nbytes / m.bandwidth / Math.max(ts.group.prefix.duration, 1e-6);
   return Math.min(Math.max(Math.round(Math.log2(ratio) + 6), 1), COST_MULTIPLIERS.length - 1);
 }

@@ -186,7 +186,8 @@ export class TaskMemory implements TaskMemoryHooks, Feature {
   recount(ts: TaskState): void { // hot: per task
     let { argumentBytes } = ts;
     for (const buffer of buffersOf(ts)) argumentBytes -= buffer.byteLength;
-    const dependencies = Math.max(ts.references.length, ts.dependencies.size);
+    // A range takes about as much again, with the size of its part.
+    const dependencies = Math.max(ts.references.length, ts.dependencies.size) + (ts.ranges?.size ?? 0);
     const outcome = hasOwnError(ts) ? FAILURE_BYTES : ts.smallResult?.length ?? 0;
     this.#setBytes(ts, this.estimate(ts.key, argumentBytes, dependencies) + outcome);
   }
