@@ -5,8 +5,8 @@
  */
 
 import type { Job } from "../collection/job.ts";
-import { boundsOf, BRANCHES_MAX, type LaterPiece, MOVING, piecePicker } from "../collection/shuffle.ts";
-import type { Piece } from "../collection/tasks/contract.ts";
+import { type LaterPiece, MOVING, partAt } from "../collection/shuffle.ts";
+import type { Parts } from "../collection/tasks/parts.ts";
 import { sum } from "../internal/sum.ts";
 import { type Count, inBlocks, onDemand, passes, piecesOf, type Stage, stageOf } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
@@ -65,16 +65,17 @@ async function counted(job: Job, stage: Stage, needsExact: boolean): Promise<Cou
     return piecesOf(job, stage, "slices").map((pieces, i) => ({ ...counts[i] as Count, pieces }));
   }
   job.hold(job.sharedTasks.splice(0));
-  const pieces = job.submit(passes<Piece>(job, await inBlocks(job, stage), "slices", { kind: "piece" }));
+  const pieces = job.submit(passes<Parts>(job, await inBlocks(job, stage), "slices", { kind: "part" }));
   // Only a pure Bag's slices can be cached, for which they must be rid of their failed rows. Otherwise those
   // travel on with the others, so that the program has seen nothing yet if a partition is lost.
-  const takesFailures = stage.isPure === true;
-  const options = { ...MOVING, annotations: job.annotationsFor("", takesFailures ? "rows" : "hint") };
-  const count = taskFunction("countRows", { name: "countRows", shared: takesFailures, options });
-  const found = await job.run(pieces.map((piece) => count(piece)), true);
-  const parts = found.map((output, i) => ({ ...job.valueOf(output), pieces: pieces.slice(i, i + 1) }));
+  const { areExpected, ids } = job.failedRows;
+  const takesFailures = stage.isPure === true && (areExpected || ids.size > 0);
+  const sizes = await job.sizesOf(pieces, stage.isPure === true ? "rows" : "hint", true);
+  const take = taskFunction("takeFailures", { name: "takeFailures", shared: undefined, options: MOVING });
+  const outputs = takesFailures ? await job.fetch(job.submit(pieces.map((piece) => take(piece)))) : [];
+  const digests = outputs.map((output) => job.valueOf(output));
   await job.failedRows.report();
-  return parts;
+  return sizes.map((size, i) => ({ ...size, digest: digests[i], pieces: pieces.slice(i, i + 1) }));
 }
 
 function sliceRowsOf({ rows, bytes }: Count): number {
@@ -89,17 +90,10 @@ function roundedUp(rows: number, unit: number): number {
 /** Returns a function that cuts and joins consecutive partitions into ones of `size` rows, and a rest. */
 function cutter(): (parts: readonly Counted[], size: number) => Counted[] {
   const slice = taskFunction("slice", { name: "slice", shared: undefined, options: MOVING });
-  const pick = piecePicker("slice");
-  /** Splits recursively, because a task that selects one slice may copy all slices of its input. */
   const cutAt = (pieces: readonly LaterPiece[], cuts: readonly number[], digest?: string): LaterPiece[][] => {
     if (cuts.length === 0 && digest === undefined) return [[...pieces]];
-    const bounds = boundsOf(0, cuts.length + 1, Math.min(cuts.length + 1, BRANCHES_MAX));
-    const own = bounds.slice(1, -1).map((bound) => cuts[bound - 1] as number);
-    const all = onDemand(slice({ pieces, cuts: own, ...digest !== undefined && { digest } }));
-    return bounds.slice(1).flatMap((end, i) => {
-      const inner = cuts.slice(bounds[i], end - 1).map((cut) => cut - (own[i - 1] ?? 0));
-      return cutAt([onDemand(pick(all, i))], inner);
-    });
+    const all = onDemand(slice({ pieces, cuts, ...digest !== undefined && { digest } }));
+    return Array.from({ length: cuts.length + 1 }, (_, i) => [partAt(all, i)]);
   };
   return (parts, size) => {
     const slices = [{ pieces: [] as LaterPiece[], rows: 0, bytes: 0 }];

@@ -1,8 +1,8 @@
 /** The graph of `sortBy`; `tasks/sorting.ts` describes the method. */
 
 import type { Job } from "../collection/job.ts";
-import { MOVING, piecePicker, shuffleInRounds } from "../collection/shuffle.ts";
-import type { Piece } from "../collection/tasks/contract.ts";
+import { MOVING, partAt, shuffleInRounds } from "../collection/shuffle.ts";
+import type { Parts } from "../collection/tasks/parts.ts";
 import { inBlocks, passes, shuffleWidth, type Stage, stageOf } from "./stages.ts";
 import { taskFunction } from "./task_functions.ts";
 import type { UserFunction } from "./tasks/pass.ts";
@@ -26,15 +26,14 @@ export async function sorted(
   const stage = await inBlocks(job, given);
   const [{ length }, count] = [stage.partitions, partitions ?? shuffleWidth(job, stage)];
   const samples = SAMPLES * Math.ceil(count / length);
-  const runs = passes<Piece[]>(job, stage, "sortBy", { kind: "run", key, sign, samples });
-  const pick = piecePicker();
+  const runs = passes<Parts>(job, stage, "sortBy", { kind: "run", key, sign, samples });
   const group = { name: "shuffle", options: MOVING };
   const cuts = taskFunction("chooseCuts", { ...group, shared: { sign, count } })(
-    runs.map((run) => pick(run, 0)),
+    runs.map((run) => partAt(run, 0)),
   );
   const shuffled = shuffleInRounds(length, count, (bounds) => {
     const divide = taskFunction("divideRun", { ...group, shared: { sign, bounds } });
-    return runs.map((run, index) => divide({ sorted: run, cuts, index }));
+    return runs.map((run, index) => divide({ run: partAt(run, 1), cuts, index }));
   });
   job.progress.describe("shuffle", ["shuffle"]);
   return stageOf("sortBy", shuffled.map((pieces) => ({ pieces })), { kind: "sorted", sign });

@@ -12,7 +12,7 @@ import {
   boundsOf,
   BRANCHES_MAX,
   type LaterPiece,
-  piecePicker,
+  partAt,
   runsOf,
   shuffleInRounds,
 } from "../collection/shuffle.ts";
@@ -29,6 +29,7 @@ import type {
   Step,
   StepSettings,
 } from "./tasks/pass.ts";
+import type { Parts } from "../collection/tasks/parts.ts";
 
 /** A step that no task has run yet. */
 export type PendingStep = { readonly step: Step } & Pick<PlannedStep, "settings" | "onFailedRow">;
@@ -309,13 +310,12 @@ export async function repartitioned(job: Job, given: Stage, count: number): Prom
   let runs: LaterPiece[][];
   if (count < length) runs = runsOf(passes<Piece>(job, stage, "repartition", { kind: "piece" }), count);
   else {
-    const slice = passFunction<Piece[]>(job, stage, "repartition", { kind: "slices" });
+    const slice = passFunction<Parts>(job, stage, "repartition", { kind: "slices" });
     const bounds = boundsOf(0, count, length);
-    const pick = piecePicker();
     runs = stage.partitions.flatMap((partition, index) => {
       const slices = widthAt(bounds, index);
-      const pieces = slice({ ...partition, slices } as Partition<LaterPiece>, index);
-      return Array.from({ length: slices }, (_, i) => [pick(pieces, i)]);
+      const parts = slice({ ...partition, slices } as Partition<LaterPiece>, index);
+      return Array.from({ length: slices }, (_, i) => [partAt(parts, i)]);
     });
   }
   return stageOf("repartition", runs.map((pieces) => ({ pieces })));
@@ -333,7 +333,7 @@ export function shuffled(
   count: number,
 ): LaterPiece[][] {
   const divideAll = (bounds: readonly number[]) =>
-    passes<Piece[]>(job, stage, name, { kind: "shuffle", ...keying, bounds });
+    passes<Parts>(job, stage, name, { kind: "shuffle", ...keying, bounds });
   const pieces = shuffleInRounds(stage.partitions.length, count, divideAll);
   job.progress.describe("shuffle", ["shuffle"]);
   return pieces;

@@ -1,7 +1,7 @@
 /** One run of a collection: submits its tasks, waits for them, and reports skipped and failed rows. */
 
 import { TaskError } from "../client/futures/errors.ts";
-import { type Future, markRead } from "../client/futures/future.ts";
+import { type Future, markRead, ownerOf, stateOf } from "../client/futures/future.ts";
 import type { ProgressReport } from "../client/futures/progress_report.ts";
 import { type Delayed, reuseWhileHeld } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
@@ -19,6 +19,9 @@ import { commonTask } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/contract.ts";
 import { toBytes } from "./tasks/pieces.ts";
 import type { Submitter } from "../client/client.ts";
+import { sum } from "../internal/sum.ts";
+import { MOVING } from "./shuffle.ts";
+import type { Parts, PartSize } from "./tasks/parts.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -218,12 +221,37 @@ export class Job implements Disposable {
   }
 
   /** Like `run`, for submitted tasks whose results stay unread, and so may change if they are lost. */
-  async finish(futures: readonly Future<unknown>[]): Promise<void> {
-    await this.progress.follow(futures, false);
+  async finish(futures: readonly Future<unknown>[], isPreparation = false): Promise<void> {
+    await this.progress.follow(futures, isPreparation);
     await this.#reportingFailure(Promise.all(futures.map(async (future) => {
       const error = await future.exception(withSignal({}, this.#options.signal));
       if (error !== undefined) throw error;
     })));
+  }
+
+  /**
+   * Waits for submitted tasks whose results are in parts, and returns the size of each result.
+   *
+   * @param use What becomes of the sizes. As a `hint`, they are wrong if lost rows come out different.
+   * @param isPreparation Whether the job goes on afterwards.
+   */
+  async sizesOf(
+    futures: readonly Future<Parts>[],
+    use: Exclude<ResultUse, "written">,
+    isPreparation: boolean,
+  ): Promise<PartSize[]> {
+    await this.finish(futures, isPreparation);
+    const sizes = futures.map((future): PartSize | undefined => {
+      const parts = ownerOf(future).partsOf(stateOf(future), use === "rows");
+      return parts && { rows: sum(parts, ([rows]) => rows), bytes: sum(parts, ([, bytes]) => bytes) };
+    });
+    // Dask's scheduler reports no sizes, and those of a result that was lost meanwhile may be gone.
+    const unknown = futures.filter((_, i) => sizes[i] === undefined);
+    if (unknown.length === 0) return sizes as PartSize[];
+    const options = { ...MOVING, annotations: this.annotationsFor("", use) };
+    const sizeOf = commonTask("sizeOf", { name: "sizeOf", shared: undefined, options });
+    const found = await this.fetch(this.submit(unknown.map((future) => sizeOf(future))));
+    return sizes.map((size) => size ?? found.shift() as PartSize);
   }
 
   async #reportingFailure<T>(outcome: Promise<T>): Promise<T> {

@@ -9,8 +9,8 @@ import type { Clock } from "../internal/async/clock.ts";
 import { sum } from "../internal/sum.ts";
 import { Throughput } from "../internal/throughput.ts";
 
-/** The names and titles of tasks that only cut pieces apart. There are many, and they take no time. */
-const HIDDEN = new Set(["takePiece", "slice", "slices", "countRows"]);
+/** The names and titles of tasks that only cut pieces apart or count them. They take no time. */
+const HIDDEN = new Set(["slice", "slices", "takeFailures", "sizeOf"]);
 
 /** Shows the progress of one job, which may run several graphs in turn. */
 export class JobProgress implements Disposable {

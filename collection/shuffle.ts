@@ -1,19 +1,30 @@
-/** The graph of a shuffle. It moves chunks (`tasks/pieces.ts`), whatever they contain. */
+/** The graph of a shuffle. Tasks return their rows in parts, and each later task takes one part of many. */
 
 import type { Future } from "../client/futures/future.ts";
-import { type Delayed, delayed } from "../client/graph/delayed.ts";
+import type { Delayed } from "../client/graph/delayed.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
-import { commonTask, labelled } from "./task_functions.ts";
+import { rangeName } from "../protocol/messages/types/part_ranges.ts";
+import { commonTask } from "./task_functions.ts";
 import type { Piece } from "./tasks/contract.ts";
+import type { Parts, RangeOf } from "./tasks/parts.ts";
 
-/** A piece, or the task or Future that gives it. */
-export type LaterPiece<P = Piece> = P | Delayed<P> | Future<P>;
+/** One part of the result of a task. */
+export type LaterPart = RangeOf<Delayed<Parts>>;
+
+/** Rows of a Bag, or what will give them. */
+export type LaterPiece = Piece | Delayed<Piece | Parts> | Future<Piece | Parts> | LaterPart;
 
 /** Makes a task of a later round of a shuffle. */
-export type Regroup<P> = (input: { pieces: Delayed<P>[]; bounds: readonly number[] }) => Delayed<P[]>;
+export type Regroup = (input: { pieces: LaterPart[]; bounds: readonly number[] }) => Delayed<Parts>;
 
-/** Maximum number of inputs of a task, and of pieces in its result, in shuffles and reductions. */
+/** Maximum number of inputs of a task in a reduction. */
 export const BRANCHES_MAX = 16;
+
+/**
+ * Maximum number of inputs of a task in a shuffle, and of parts in its result. With more, the many small
+ * parts would cost more than another round.
+ */
+const SHUFFLE_BRANCHES_MAX = 128;
 
 /**
  * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
@@ -21,45 +32,44 @@ export const BRANCHES_MAX = 16;
  */
 export const MOVING: TaskOptions = { cache: false, pure: true };
 
+/** Returns the argument by which a task takes one part of the result of `task`, and no other. */
+export function partAt(task: Delayed<Parts>, index: number): LaterPart {
+  return { [rangeName([index, index + 1])]: task };
+}
+
 /**
- * Moves the chunks of `length` partitions to the `count` partitions that are their targets. Returns the
- * pieces of each, with the chunks in their original order.
+ * Moves the rows of `length` partitions to the `count` partitions that are their targets. Returns the parts
+ * of each, in the order of the old partitions.
  *
- * A task for each pair of an old and a new partition would be quadratic. So the shuffle goes in rounds, as in
- * Dask's Bag (`groupby_tasks` in dask/bag/core.py). Each round divides a range of new partitions into at most
- * {@linkcode BRANCHES_MAX} narrower ranges, and concatenates as many consecutive pieces of each. A task then
- * holds about as much as an old or a new partition.
+ * A part for each pair of an old and a new partition would be quadratic. So a wide shuffle goes in rounds, as
+ * in Dask's Bag (`groupby_tasks` in dask/bag/core.py). Each round divides a range of new partitions into at
+ * most {@linkcode SHUFFLE_BRANCHES_MAX} narrower ranges, and joins as many consecutive parts of each. A task
+ * then holds about as much as an old or a new partition.
  *
- * @param divideAll Returns a task for each old partition, which gives `packPieces(chunks, bounds)`.
- * @param regroup Returns a task that divides the rows of some pieces again. Default: it moves their chunks.
- * @param pick Returns the task that takes one piece out of a result.
+ * @param divideAll Returns a task for each old partition, which gives a part for each range between `bounds`.
+ * @param regroup Returns a task that divides the rows of some parts again. Default: it moves a Bag's chunks.
  */
-export function shuffleInRounds<P = Piece>(
+export function shuffleInRounds(
   length: number,
   count: number,
-  divideAll: (bounds: readonly number[]) => readonly Delayed<P[]>[],
-  regroup: Regroup<P> = commonTask("regroup", {
-    name: "shuffle",
-    shared: undefined,
-    options: MOVING,
-  }) as never,
-  pick: (pieces: Delayed<P[]>, index: number) => Delayed<P> = piecePicker<P>(),
-): LaterPiece<P>[][] {
+  divideAll: (bounds: readonly number[]) => readonly Delayed<Parts>[],
+  regroup: Regroup = commonTask("regroup", { name: "shuffle", shared: undefined, options: MOVING }),
+): LaterPart[][] {
   const rounds = Math.max(1, roundsFor(length), roundsFor(count));
   const [fanIn, fanOut] = [rootOf(length, rounds), rootOf(count, rounds)];
   const divide = (low: number, high: number) => boundsOf(low, high, Math.min(fanOut, high - low));
 
-  /** Finishes the shuffle of the results `divided`, whose pieces are for the ranges between `bounds`. */
+  /** Finishes the shuffle of the results `divided`, whose parts are for the ranges between `bounds`. */
   const finish = (
-    divided: readonly Delayed<P[]>[],
+    divided: readonly Delayed<Parts>[],
     bounds: readonly number[],
     left: number,
-  ): LaterPiece<P>[][] =>
+  ): LaterPart[][] =>
     bounds.slice(1).flatMap((high, i) => {
-      const pieces = divided.map((result) => pick(result, i));
-      if (left === 0) return [pieces];
+      const parts = divided.map((result) => partAt(result, i));
+      if (left === 0) return [parts];
       const narrower = divide(bounds[i] as number, high);
-      const runs = runsOf(pieces, Math.ceil(pieces.length / fanIn));
+      const runs = runsOf(parts, Math.ceil(parts.length / fanIn));
       return finish(runs.map((run) => regroup({ pieces: run, bounds: narrower })), narrower, left - 1);
     });
 
@@ -67,21 +77,9 @@ export function shuffleInRounds<P = Piece>(
   return finish(divideAll(bounds), bounds, rounds - 1);
 }
 
-/** Sent as source with a numeric index, so that workers don't copy the other pieces (`docs/tuning.md`). */
-function takePiece(pieces: Piece[], index: number) {
-  return pieces[+index] as Piece;
-}
-
-/** Returns the delayed `takePiece`, whose tasks are shown as `label`. */
-export function piecePicker<P = Piece>(
-  label = "shuffle",
-): (pieces: Delayed<P[]>, index: number) => Delayed<P> {
-  return delayed(labelled(takePiece, label), MOVING) as never;
-}
-
-/** Returns the number of rounds in which {@linkcode BRANCHES_MAX} branches reach `count`. */
+/** Returns the number of rounds in which {@linkcode SHUFFLE_BRANCHES_MAX} branches reach `count`. */
 function roundsFor(count: number): number {
-  return count <= 1 ? 0 : 1 + roundsFor(Math.ceil(count / BRANCHES_MAX));
+  return count <= 1 ? 0 : 1 + roundsFor(Math.ceil(count / SHUFFLE_BRANCHES_MAX));
 }
 
 /** Returns the smallest whole number whose power of `exponent` is at least `count`. */

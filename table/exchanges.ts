@@ -3,7 +3,6 @@
  * partitions follows their real bytes, and not a guess at what a filter or a join leaves.
  */
 
-import type { Delayed } from "../client/graph/delayed.ts";
 import { BRANCHES_MAX, MOVING, shuffleInRounds } from "../collection/shuffle.ts";
 import type { Output } from "../collection/tasks/contract.ts";
 import {
@@ -13,7 +12,6 @@ import {
   type Partition,
   type Stage,
   type Stages,
-  tableTask,
   withClauses,
 } from "./stages.ts";
 import type { Piece, Schema } from "./tasks/common/contract.ts";
@@ -136,7 +134,7 @@ function shuffled(
   { key = "0", target, count }: Route,
 ): Stage {
   const format = { kind: "pieces" } as const;
-  // Each task makes a piece for each range, so small partitions share a task.
+  // Each task makes a part for each range, so small partitions share a task.
   const runs = given.stored &&
     runsBySize(given.stored, given.estimate / count).map((run) => run.map(({ piece }) => piece));
   const stage = withClauses(runs ? stages.reading(name, format, runs, 0) : given, name, [
@@ -145,15 +143,12 @@ function shuffled(
   ]);
   const middle = stages.reading("shuffle", format, [], 0).branches[0] as Branch;
   const [input = ""] = Object.keys(middle.formats);
-  const regroup = stages.passFunction<Piece[]>(middle, "shuffle", { kind: "divide" }, MOVING);
-  const take = tableTask("takePiece", { name: "shuffle", shared: undefined, options: MOVING });
-  const pieces = shuffleInRounds<Piece>(
+  const regroup = stages.passFunction<Piece>(middle, "shuffle", { kind: "divide" }, MOVING);
+  const pieces = shuffleInRounds(
     lengthOf(stage),
     count,
     (bounds) => stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds),
-    ({ pieces, bounds }): Delayed<Piece[]> =>
-      regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
-    (piece, index) => take({ piece, index } as never),
+    ({ pieces, bounds }) => regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
   );
   return { ...stages.reading(name, format, pieces, given.estimate), owned: given.owned };
 }

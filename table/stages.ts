@@ -8,8 +8,7 @@ import type { Future } from "../client/futures/future.ts";
 import type { Delayed } from "../client/graph/delayed.ts";
 import { delayedIn } from "../client/graph/graph.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
-import type { Job, ResultUse } from "../collection/job.ts";
-import { MOVING } from "../collection/shuffle.ts";
+import type { Job } from "../collection/job.ts";
 import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
 import type {
   Clause,
@@ -194,21 +193,12 @@ export class Stages {
     stage: Stage,
     name: string,
     isPreparation = true,
-    use: ResultUse = "hint",
+    use: "hint" | "rows" = "hint",
   ): Promise<Stage & { readonly stored: readonly Stored[] }> {
     if (stage.stored !== undefined) return { ...stage, stored: stage.stored };
-    const options = { ...MOVING, annotations: this.job.annotationsFor("", use) };
-    const sizeOf = tableTask("sizeOf", { name: "measure", shared: undefined, options });
-    const tasks = this.passes<Piece>(stage, name, { kind: "piece" });
-    const futures = this.job.submit<unknown>([...tasks, ...tasks.map((task) => sizeOf(task))]);
+    const pieces = this.job.submit(this.passes<Piece>(stage, name, { kind: "piece" }));
     this.job.release(stage.owned);
-    const [pieces, measures] = [
-      futures.slice(0, tasks.length) as Future<Piece>[],
-      futures.slice(tasks.length),
-    ];
-    this.job.progress.describe("measure", []);
-    await this.job.progress.follow(measures, isPreparation);
-    const sizes = await this.job.fetch(measures) as Size[];
+    const sizes = await this.job.sizesOf(pieces, use, isPreparation);
     const stored = pieces.map((piece, i) => ({ ...sizes[i] as Size, piece }));
     return { ...this.readingStored(name, stored, pieces), stored };
   }

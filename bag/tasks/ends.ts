@@ -11,7 +11,8 @@ import {
   type Chunk,
   chunkOf,
   chunksOfRows,
-  packPieces,
+  packParts,
+  partOf,
   pieceOf,
 } from "../../collection/tasks/pieces.ts";
 import { compareBy } from "../../protocol/values/serialize.ts";
@@ -19,6 +20,7 @@ import { sum } from "../../internal/sum.ts";
 import { slicesOf } from "./slicing.ts";
 import { sortedRun } from "./sorting.ts";
 import { collect } from "./steps.ts";
+import { Parts } from "../../collection/tasks/parts.ts";
 
 /** Reads `batches`, and returns the result that {@linkcode End} describes. */
 export async function endRows(end: End, batches: Batches, context: PassContext): Promise<object> {
@@ -37,10 +39,10 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
         : (await import("../../formats/write.ts")).writePart;
       return context.output(await write(end.destination, index, checked(batches)));
     }
+    case "part":
+      return new Parts([partOf(await allChunks(batches, context))]);
     case "piece": {
-      const chunks: Chunk[][] = [];
-      for await (const rows of batches) chunks.push(chunksOfRows(rows));
-      const piece = pieceOf([...context.notesFor(0), ...chunks.flat()]);
+      const piece = pieceOf(await allChunks(batches, context));
       // Its rows may then change, but not which of them are missing.
       return end.isCheckedLater ? compareBy(context.omissions ?? 0, piece) : piece;
     }
@@ -62,9 +64,16 @@ export async function endRows(end: End, batches: Batches, context: PassContext):
     case "shuffle": {
       const count = end.bounds.at(-1) ?? 1;
       const buckets = await bucketsByKey(batches, end, count);
-      return packPieces([...context.notesForAll(count), ...buckets.finish()], end.bounds);
+      return packParts([...context.notesForAll(count), ...buckets.finish()], end.bounds);
     }
   }
+}
+
+/** Serializes rows in their order, after the notes. */
+async function allChunks(batches: Batches, context: PassContext): Promise<Chunk[]> {
+  const chunks: Chunk[][] = [];
+  for await (const rows of batches) chunks.push(chunksOfRows(rows));
+  return [...context.notesFor(0), ...chunks.flat()];
 }
 
 /** Serializes rows with their keys, for the `count` partitions that the keys belong to. */

@@ -4,7 +4,7 @@
  * the pass, which is sent as the values of a closure, and differ in their {@linkcode PassInput}.
  */
 
-import type { Pack, Piece } from "../../collection/tasks/contract.ts";
+import type { Pack, Pieces } from "../../collection/tasks/contract.ts";
 import type { Destination } from "../../formats/common/format.ts";
 import type { RetryPolicy } from "../../protocol/messages/types/retry_policy.ts";
 
@@ -87,10 +87,11 @@ export type End =
   | { readonly kind: "rows"; readonly limit: number } // an Output of an array
   | { readonly kind: "write"; readonly destination: Destination } // an Output of a Part
   | { readonly kind: "piece"; readonly isCheckedLater?: true } // a Piece
+  | { readonly kind: "part" } // one part, so that the client learns its size
   | { readonly kind: "run"; readonly key: UserFunction; readonly sign: number; readonly samples: number }
-  | { readonly kind: "slices" } // consecutive rows in each of `input.slices` pieces
+  | { readonly kind: "slices" } // consecutive rows in each of `input.slices` parts
   | Keying & { readonly kind: "table" } // a Piece with keys
-  | Keying & { readonly kind: "shuffle"; readonly bounds: readonly number[] }; // see `packPieces`
+  | Keying & { readonly kind: "shuffle"; readonly bounds: readonly number[] }; // see `packParts`
 
 /** The work of a task. */
 export interface Pass {
@@ -100,7 +101,7 @@ export interface Pass {
 }
 
 /** The data of a partition. In the client, `P` is the task or Future that will give a piece. */
-export interface Partition<P = Piece> {
+export interface Partition<P = Pieces> {
   /** The parts of files that have the rows. */
   readonly pack?: Pack;
   /** Otherwise, the rows. */
@@ -112,7 +113,7 @@ export interface Partition<P = Piece> {
 }
 
 /** The argument of a task. */
-export interface PassInput<P = Piece> extends Partition<P> {
+export interface PassInput<P = Pieces> extends Partition<P> {
   /**
    * Position of the partition in its Bag, if the pass uses it. It would otherwise cause misses of a cache.
    */

@@ -1,7 +1,7 @@
 /** What the parts of one running pass share. */
 
 import { checkTask } from "../../collection/tasks/checks.ts";
-import type { Failures, Output, Piece, Skipped } from "../../collection/tasks/contract.ts";
+import type { Failures, Output, Pieces, Skipped } from "../../collection/tasks/contract.ts";
 import {
   type Batch,
   type Chunk,
@@ -38,7 +38,7 @@ export class PassContext {
   }
 
   /** Decodes the batches in `pieces`, one at a time. */
-  *read(pieces: readonly Piece[] = []): Generator<ReadBatch> {
+  *read(pieces: readonly Pieces[] = []): Generator<ReadBatch> {
     for (const { bytes } of chunksIn(pieces)) yield this.decode(bytes);
   }
 

@@ -1,54 +1,45 @@
-/** Counts the rows of a partition, and cuts them into consecutive pieces. */
+/** Cuts the rows of a partition into consecutive parts. */
 
 import { createHash } from "node:crypto";
-import type { Piece } from "../../collection/tasks/contract.ts";
-import { type Chunk, chunksIn, chunksOfRows, pieceOf } from "../../collection/tasks/pieces.ts";
+import type { Pieces } from "../../collection/tasks/contract.ts";
+import { type Chunk, chunksIn, chunksOfRows, partOf } from "../../collection/tasks/pieces.ts";
 import { sliceOf } from "../../formats/common/row_places.ts";
 import { type BagOutput, PassContext } from "./pass_context.ts";
+import { Parts } from "../../collection/tasks/parts.ts";
 
-/**
- * Returns the size of a piece with its notes.
- *
- * @param takesFailures Whether to return its failed rows too, and then a hash of the rows that it has.
- */
-export function countRows(
-  takesFailures: boolean,
-  piece: Piece,
-): BagOutput<{ rows: number; bytes: number; digest?: string }> {
-  const [context, hash] = [new PassContext({}, takesFailures), createHash("sha256")];
-  const size = { rows: 0, bytes: 0 };
-  for (const { bytes } of chunksIn([piece])) {
-    const { length } = context.decode(bytes).rows;
-    if (length === 0) continue;
-    size.rows += length;
-    size.bytes += bytes.length;
-    if (context.omissions !== undefined) hash.update(bytes); // the notes come first
+/** Returns the notes of a partition, and a hash of the rows that it has if it lacks failed rows. */
+export function takeFailures(_: undefined, piece: Pieces): BagOutput<string | undefined> {
+  const [context, hash] = [new PassContext(), createHash("sha256")];
+  for (const { rows, bytes } of chunksIn([piece])) {
+    if (rows === 0) context.decode(bytes); // the notes come first
+    else if (context.omissions !== undefined) hash.update(bytes);
   }
-  return context.output({ ...size, ...context.omissions !== undefined && { digest: hash.digest("hex") } });
+  return context.output(context.omissions === undefined ? undefined : hash.digest("hex"));
 }
 
 /**
  * Cuts the rows of some pieces after the given numbers of rows.
  *
- * @param input With the `digest` from `countRows`, the keys of later tasks say exactly which rows they get.
- * So the slices count as complete, and one failed row does not keep all calls for the others out of a cache.
+ * @param input With the `digest` from `takeFailures`, the keys of later tasks say exactly which rows they
+ * get. So the slices count as complete, and one failed row does not keep all calls for the others out of a
+ * cache.
  */
 export function slice(
   _: undefined,
-  { pieces, cuts, digest }: { pieces: readonly Piece[]; cuts: readonly number[]; digest?: string },
-): Piece[] {
+  { pieces, cuts, digest }: { pieces: readonly Pieces[]; cuts: readonly number[]; digest?: string },
+): Parts {
   const context = new PassContext({}, digest === undefined);
   return slicesOf(context.read(pieces).map(({ rows }) => rows), cuts, context);
 }
 
 /**
- * Returns one piece more than there are `cuts`, which are ascending numbers of rows. The last has the rest.
+ * Returns one part more than there are `cuts`, which are ascending numbers of rows. The last has the rest.
  */
 export function slicesOf(
   batches: Iterable<unknown[]>,
   cuts: readonly number[],
   context: PassContext,
-): Piece[] {
+): Parts {
   const slices = Array.from({ length: cuts.length + 1 }, (): Chunk[] => []);
   let [slice, before] = [0, 0];
   for (const batch of batches) {
@@ -60,5 +51,5 @@ export function slicesOf(
     }
     before += batch.length;
   }
-  return slices.map((chunks, i) => pieceOf([...context.notesFor(i), ...chunks]));
+  return new Parts(slices.map((chunks, i) => partOf([...context.notesFor(i), ...chunks])));
 }

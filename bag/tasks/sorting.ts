@@ -8,21 +8,23 @@
  */
 
 import { checkTask } from "../../collection/tasks/checks.ts";
-import type { Piece } from "../../collection/tasks/contract.ts";
+import type { Piece, Pieces } from "../../collection/tasks/contract.ts";
 import {
   BATCH_ROWS,
   type Chunk,
   chunkOf,
   chunksIn,
+  eachPiece,
   fromBytes,
-  packPieces,
-  pieceOf,
+  packParts,
+  partOf,
   toBytes,
 } from "../../collection/tasks/pieces.ts";
 import { sum } from "../../internal/sum.ts";
 import type { Batches, End } from "./pass.ts";
 import { PassContext } from "./pass_context.ts";
 import { type Comparable, comparableOf, compareKeys } from "./sort_keys.ts";
+import { partOfBytes, Parts } from "../../collection/tasks/parts.ts";
 
 /** The place of a row in the order of all rows. */
 type Rank = readonly [key: Comparable, partition: number, position: number];
@@ -43,14 +45,14 @@ export interface Order {
 const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Sorts a partition. Returns its samples, and its run. The run's first chunk has the first key of each
- * further chunk and the last key of all, so that most chunks can be moved without being decoded.
+ * Sorts a partition. Returns its samples and its run as two parts. The run's first chunk has the first key of
+ * each further chunk and the last key of all, so that most chunks can be moved without being decoded.
  */
 export async function sortedRun(
   batches: Batches,
   { key, sign, samples }: End & { kind: "run" },
   context: PassContext,
-): Promise<[samples: Piece, run: Piece]> {
+): Promise<Parts> {
   const [keys, rows]: [Comparable[], unknown[]] = [[], []];
   for await (const batch of batches) {
     for (let i = 0; i < batch.length; i++) { // hot: per row
@@ -85,12 +87,12 @@ export async function sortedRun(
     ...omissions !== undefined && { omissions },
   });
   const sampled: Samples = { rows: order.length, ranks };
-  return [toBytes(sampled, "keys"), pieceOf([head, ...chunks])];
+  return new Parts([partOfBytes(toBytes(sampled, "keys"), length), partOf([head, ...chunks])]);
 }
 
 /** Returns the first rank of each new partition but the first, so that they get about equally many rows. */
-export function chooseCuts({ sign, count }: Order & { count: number }, pieces: readonly Piece[]): Piece {
-  const all = pieces.map((piece) => fromBytes(piece) as Samples);
+export function chooseCuts({ sign, count }: Order & { count: number }, samples: readonly Pieces[]): Piece {
+  const all = Array.from(eachPiece(samples), (piece) => fromBytes(piece) as Samples);
   const total = sum(all, ({ rows }) => rows);
   const weighted = all.flatMap(({ rows, ranks }) =>
     ranks.map((rank) => ({ rank, rows: rows / ranks.length }))
@@ -111,22 +113,22 @@ export function chooseCuts({ sign, count }: Order & { count: number }, pieces: r
  */
 export function divideRun(
   { sign, bounds }: Order & { bounds: readonly number[] },
-  input: { sorted: readonly Piece[]; cuts: Piece; index: number },
-): Piece[] {
+  input: { run: Pieces; cuts: Piece; index: number },
+): Parts {
   const context = new PassContext();
   const cuts = fromBytes(input.cuts) as Rank[];
-  const [head, ...chunks] = chunksIn(input.sorted.slice(1));
+  const [head, ...chunks] = chunksIn([input.run]);
   const edges = context.decode((head as Chunk).bytes).keys as Comparable[];
   let target = 0;
   const reachesNext = (key: unknown, position: number) =>
     target < cuts.length &&
     compareRanks([key as Comparable, input.index, position], cuts[target] as Rank, sign) >= 0;
 
-  const divided = chunks.flatMap(({ bytes }, c): Chunk[] => {
+  const divided = chunks.flatMap((chunk, c): Chunk[] => {
     const first = c * BATCH_ROWS;
     while (reachesNext(edges[c], first)) target++;
-    if (!reachesNext(edges[c + 1], first + BATCH_ROWS)) return [{ target, bytes }];
-    const { rows, keys } = context.decode(bytes);
+    if (!reachesNext(edges[c + 1], first + BATCH_ROWS)) return [{ ...chunk, target }];
+    const { rows, keys } = context.decode(chunk.bytes);
     const parts: Chunk[] = [];
     for (let start = 0, end = 0; start < rows.length; start = end) {
       while (reachesNext(keys[start], first + start)) target++;
@@ -135,12 +137,12 @@ export function divideRun(
     }
     return parts;
   });
-  return packPieces([...context.notesForAll(bounds.at(-1) as number), ...divided], bounds);
+  return packParts([...context.notesForAll(bounds.at(-1) as number), ...divided], bounds);
 }
 
 /** Merges the parts of runs that a new partition has got, in the order of their old partitions. */
 export function* mergedRuns(
-  pieces: readonly Piece[] | undefined,
+  pieces: readonly Pieces[] | undefined,
   { sign }: Order,
   context: PassContext,
 ): Generator<unknown[]> {

@@ -6,7 +6,7 @@ import { KeyIndex } from "./keys.ts";
 import { checkNeutral } from "./neutrality.ts";
 import { mergedRuns } from "./sorting.ts";
 import { derived, located, locatorOf } from "../../formats/common/row_places.ts";
-import type { Pack, Piece } from "../../collection/tasks/contract.ts";
+import type { Pack, Pieces } from "../../collection/tasks/contract.ts";
 import type { Batches, Start, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { BATCH_ROWS, fromBytes, inBatches } from "../../collection/tasks/pieces.ts";
@@ -56,7 +56,7 @@ export interface ByKey<V> {
 }
 
 /** Collects the rows of each key. */
-export function groupsIn(pieces: readonly Piece[] | undefined, context: PassContext): ByKey<unknown[]> {
+export function groupsIn(pieces: readonly Pieces[] | undefined, context: PassContext): ByKey<unknown[]> {
   const index = new KeyIndex();
   const values: unknown[][] = [];
   for (const { keys, rows } of context.read(pieces)) {
@@ -74,7 +74,7 @@ export function groupsIn(pieces: readonly Piece[] | undefined, context: PassCont
  * merged after a suspect batch was read.
  */
 function mergeByKey(
-  pieces: readonly Piece[] | undefined,
+  pieces: readonly Pieces[] | undefined,
   context: PassContext,
   merge: UserFunction,
 ): ByKey<unknown> & { readonly suspects: ReadonlySet<number> } {

@@ -14,7 +14,7 @@ import { RowCounter } from "./row_counter.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 
-export { countRows, slice } from "./slicing.ts";
+export { slice, takeFailures } from "./slicing.ts";
 export { chooseCuts, divideRun } from "./sorting.ts";
 
 /** Runs a pass over one partition. */

@@ -2,9 +2,13 @@
 
 import type { Place } from "../../formats/common/row_places.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
+import type { Parts, RangeOf } from "./parts.ts";
 
 /** Serialized rows, as tasks pass them on; see `pieces.ts`. */
 export type Piece = Uint8Array;
+
+/** Rows that a task takes: a piece, or a result whose parts are pieces, or a range of such a result. */
+export type Pieces = Piece | Parts | RangeOf<Parts>;
 
 /**
  * A source or its splits, serialized by `toBytes`. Workers log the arguments of failed tasks, but

@@ -14,7 +14,7 @@ import { type DescribeNeed, taskMemory } from "../../runtime/memory/task_memory.
 export { type Part, Parts, type PartSize } from "../../protocol/values/parts.ts";
 
 /**
- * A range of a result in parts, as it stands in the arguments of a task: `rangeOf` in `../shuffle.ts` makes
+ * A range of a result in parts, as it stands in the arguments of a task: `partAt` in `../shuffle.ts` makes
  * it. In the client, `P` is the task or Future that will give the result.
  */
 export type RangeOf<P> = Readonly<Record<string, P>>;

@@ -1,7 +1,7 @@
 /**
  * The form in which rows wait between tasks. A *piece* is a byte array of *chunks*. Each chunk has the number
- * of the partition that it goes to, its length, and a serialized batch of rows. So the middle stages of a
- * shuffle move rows without decoding them, and the last one decodes a batch at a time.
+ * of the partition that it goes to, its length, its number of rows, and a serialized batch of them. So the
+ * middle stages of a shuffle move rows without decoding them, and the last one decodes a batch at a time.
  */
 
 import { taskMemory } from "../../runtime/memory/task_memory.ts";
@@ -11,13 +11,15 @@ import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts"
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import { type PackedPlaces, packPlaces, sliceOf } from "../../formats/common/row_places.ts";
-import type { Failures, Piece, Skipped } from "./contract.ts";
+import type { Failures, Piece, Pieces, Skipped } from "./contract.ts";
+import { bytesOfPart, type Part, partOfBytes, Parts, partsIn } from "./parts.ts";
+import { sum } from "../../internal/sum.ts";
 
 /** Maximum number of rows in a batch that this package makes. */
 export const BATCH_ROWS = 1024;
 
-/** Bytes before the content of a chunk: its target and its length, as 32-bit integers. */
-const HEADER_BYTES = 8;
+/** Bytes before the content of a chunk: its target, its length and its rows, as 32-bit integers. */
+const HEADER_BYTES = 12;
 
 /** What travels with the rows, so that it reaches the client although tasks may run twice. */
 export interface Notes {
@@ -41,6 +43,7 @@ export interface Batch extends Notes {
 /** A serialized batch, with the partition that it goes to. */
 export interface Chunk {
   readonly target: number;
+  readonly rows: number;
   readonly bytes: Uint8Array;
 }
 
@@ -63,7 +66,7 @@ export function fromBytes(bytes: Uint8Array): unknown {
 
 /** Serializes a batch. */
 export function chunkOf(batch: Batch, target = 0): Chunk {
-  return { target, bytes: toBytes(batch, "bag") };
+  return { target, rows: batch.rows.length, bytes: toBytes(batch, "bag") };
 }
 
 /** Serializes any number of rows, with their places. */
@@ -88,32 +91,55 @@ export function pieceOf(chunks: readonly Chunk[]): Piece {
   const piece = new Uint8Array(size);
   const view = new DataView(piece.buffer);
   let at = 0;
-  for (const { target, bytes } of chunks) {
+  for (const { target, rows, bytes } of chunks) {
     view.setUint32(at, target, true);
     view.setUint32(at + 4, bytes.length, true);
+    view.setUint32(at + 8, rows, true);
     piece.set(bytes, at + HEADER_BYTES);
     at += HEADER_BYTES + bytes.length;
   }
   return piece;
 }
 
+/** Concatenates chunks as a part of a result. Its size leaves out the notes. */
+export function partOf(chunks: readonly Chunk[]): Part {
+  const filled = chunks.filter(({ rows }) => rows > 0);
+  return partOfBytes(
+    pieceOf(chunks),
+    sum(filled, ({ rows }) => rows),
+    sum(filled, ({ bytes }) => bytes.length),
+  );
+}
+
 /**
- * Divides chunks into pieces by their targets, and keeps their order.
+ * Divides chunks into parts by their targets, and keeps their order.
  *
- * @param bounds Piece `i` gets the targets from `bounds[i]` up to `bounds[i + 1]`.
+ * @param bounds Part `i` gets the targets from `bounds[i]` up to `bounds[i + 1]`.
  */
-export function packPieces(chunks: Iterable<Chunk>, bounds: readonly number[]): Piece[] {
-  const byPiece = Map.groupBy(chunks, ({ target }) => bounds.findLastIndex((bound) => bound <= target));
-  return bounds.slice(1).map((_, i) => pieceOf(byPiece.get(i) ?? []));
+export function packParts(chunks: Iterable<Chunk>, bounds: readonly number[]): Parts {
+  const byPart = Map.groupBy(chunks, ({ target }) => bounds.findLastIndex((bound) => bound <= target));
+  return new Parts(bounds.slice(1).map((_, i) => partOf(byPart.get(i) ?? [])));
+}
+
+/** Yields each piece of some inputs. A part is read only when it is its turn. */
+export function* eachPiece(inputs: readonly Pieces[]): Generator<Piece> {
+  for (const input of inputs) {
+    if (input instanceof Uint8Array) yield input;
+    else for (const part of partsIn(input).parts) yield bytesOfPart(part);
+  }
 }
 
 /** Yields the chunks of pieces, as views of them. */
-export function* chunksIn(pieces: readonly Piece[]): Generator<Chunk> {
-  for (const piece of pieces) {
+export function* chunksIn(inputs: readonly Pieces[]): Generator<Chunk> {
+  for (const piece of eachPiece(inputs)) {
     const view = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
     for (let at = 0; at < piece.length;) {
       const end = at + HEADER_BYTES + view.getUint32(at + 4, true);
-      yield { target: view.getUint32(at, true), bytes: piece.subarray(at + HEADER_BYTES, end) };
+      yield {
+        target: view.getUint32(at, true),
+        rows: view.getUint32(at + 8, true),
+        bytes: piece.subarray(at + HEADER_BYTES, end),
+      };
       at = end;
     }
   }

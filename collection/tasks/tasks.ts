@@ -18,8 +18,10 @@ import type { TextLayout } from "../../formats/common/text_file.ts";
 import type { Outcome } from "../../formats/output_folder.ts";
 import { displayUrl } from "../../storage/backend.ts";
 import { checked, checkTask } from "./checks.ts";
-import type { Hidden, Pack, Piece, Planned } from "./contract.ts";
-import { chunksIn, fromBytes, packPieces, toBytes } from "./pieces.ts";
+import type { Hidden, Pack, Pieces, Planned } from "./contract.ts";
+import { chunksIn, fromBytes, packParts, toBytes } from "./pieces.ts";
+import type { Parts, PartSize } from "./parts.ts";
+import { sum } from "../../internal/sum.ts";
 
 /** Divides the files of a source into partitions. With `keepsFiles`, no two files share one. */
 export async function plan(keepsFiles: boolean, hidden: Hidden): Promise<Planned> {
@@ -47,9 +49,14 @@ export async function cutPack(_: undefined, splits: Hidden): Promise<Pack[]> {
 /** Runs a middle stage of a shuffle: divides the chunks of some pieces by narrower ranges of targets. */
 export function regroup(
   _: undefined,
-  input: { pieces: readonly Piece[]; bounds: readonly number[] },
-): Piece[] {
-  return packPieces(chunksIn(input.pieces), input.bounds);
+  input: { pieces: readonly Pieces[]; bounds: readonly number[] },
+): Parts {
+  return packParts(chunksIn(input.pieces), input.bounds);
+}
+
+/** Returns the size of a result, for a client whose scheduler has not reported it. */
+export function sizeOf(_: undefined, { parts }: Parts): PartSize {
+  return { rows: sum(parts, ({ rows }) => rows), bytes: sum(parts, ({ bytes }) => bytes) };
 }
 
 /** Checks the place of an output, given the splits that the job reads. */

@@ -2,7 +2,7 @@
 
 import { writeFile } from "node:fs/promises";
 import type { Pack, Piece as BagPiece, Skipped } from "../../collection/tasks/contract.ts";
-import { pathOfPart } from "../../collection/tasks/parts.ts";
+import { partsIn, pathOfPart, type RangeOf } from "../../collection/tasks/parts.ts";
 import { type Batch, chunksIn, fromBytes } from "../../collection/tasks/pieces.ts";
 import type { Destination, Split, StagedFile } from "../../formats/common/format.ts";
 import type { Declared, Field } from "../../formats/common/parquet_columns.ts";
@@ -37,7 +37,7 @@ export class Inputs {
   query(format: InputFormat, data: InputData): Promise<string> {
     switch (format.kind) {
       case "pieces":
-        return this.#pieces(data as Piece[]);
+        return this.#pieces((data as (Piece | RangeOf<Piece>)[]).map(partsIn));
       case "files":
         return this.#files(format.schema, data as Pack[]);
       case "bag":

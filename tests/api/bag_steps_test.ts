@@ -189,12 +189,14 @@ test("A limitName shares a step's limit with tasks, and neither blocks the other
 
 test("Bag.take makes few calls of a limited step", async (client) => {
   const bag = from(client, range(5000), { partitions: 1 })
-    .map((x) => (Reflect.set(globalThis, "lastRowCalled", x), x), { concurrency: 100 })
+    .map((x) => (Reflect.set(globalThis, "calls", (Reflect.get(globalThis, "calls") ?? 0) + 1), x), {
+      concurrency: 100,
+    })
     .mapBatches((xs) => xs, { size: 10 });
   assertEquals(await bag.take(3), [0, 1, 2]);
-  const last = Reflect.get(globalThis, "lastRowCalled"); // the cluster's tasks run in this thread
-  Reflect.deleteProperty(globalThis, "lastRowCalled");
-  assertEquals(last, 31);
+  const calls = Reflect.get(globalThis, "calls"); // the cluster's tasks run in this thread
+  Reflect.deleteProperty(globalThis, "calls");
+  assertEquals(calls, 2 * 32, "the two slices that have the first whole batches");
 });
 
 test("A retry gets the row as it was, and follows its policy", async (client) => {

@@ -27,7 +27,7 @@ const KEYS = [
 const rowsOf = (maxLength: number) =>
   fc.array(fc.constantFrom(...KEYS), { maxLength, size: "max" })
     .map((keys) => keys.map((key, id): Row => ({ key, id })));
-/** More than 16 partitions make a shuffle of two rounds. */
+/** More than 16 partitions make a reduction of two levels. */
 const partitions = fc.oneof({ weight: 4, arbitrary: fc.integer({ min: 1, max: 4 }) }, fc.constant(18));
 const keyOf = (row: Row) => row.key;
 
@@ -133,20 +133,29 @@ test("Bag operations are right for partitions of many batches", async (client) =
   assertEquals(await bag.join(from(client, [1, 3]), (x) => x % 2, (x) => x % 2).count(), 10_000);
 });
 
-test("Bag.groupBy of 300 partitions is right, and its tasks are far fewer than their pairs", async (client) => {
-  let tasks = 0;
-  const bag = from(client, range(600), { partitions: 300 }).groupBy((x) => x % 50, { partitions: 17 });
-  const groups = await bag.toArray({ progress: ({ all }) => tasks = Math.max(tasks, all) });
-  assertEquals(new Map(groups), Map.groupBy(range(600), (x) => x % 50));
-  assert(tasks > 300 && tasks < 300 * 17 / 2, `${tasks} tasks`);
+test("Bag shuffles of ten times the partitions have ten times the tasks, in one round up to 128", async (client) => {
+  const tasksOf = async (partitions: number, order: "groupBy" | "sortBy") => {
+    const bag = from(client, range(600), { partitions });
+    let tasks = 0;
+    const progress = ({ all }: ProgressReport) => tasks = Math.max(tasks, all);
+    if (order === "groupBy") {
+      const groups = await bag.groupBy((x) => x % 50).toArray({ progress });
+      assertEquals(new Map(groups), Map.groupBy(range(600), (x) => x % 50));
+    } else assertEquals(await bag.sortBy((x) => -x).toArray({ progress }), range(600).reverse());
+    return tasks;
+  };
+  assertEquals([await tasksOf(4, "groupBy"), await tasksOf(40, "groupBy")], [2 * 4, 2 * 40]);
+  assertEquals([await tasksOf(4, "sortBy"), await tasksOf(40, "sortBy")], [3 * 4 + 1, 3 * 40 + 1]);
+  assertEquals(await tasksOf(144, "groupBy"), 3 * 144, "two rounds");
 });
 
 test(
   "Bag.groupBy gives the same groups if a worker dies at any stage of the shuffle",
   async (client, cluster) => {
-    for (const stage of ["from_groupBy", "takePiece", "shuffle", "groupBy_rows"]) {
+    for (const stage of ["from_groupBy", "shuffle", "groupBy_rows"]) {
       const rows = range(200).map((x) => `${stage} ${x}`);
-      const groups = from(client, rows, { partitions: 18 }).groupBy((row) => row.at(-1)).toArray();
+      const bag = from(client, rows, { partitions: stage === "shuffle" ? 130 : 18 });
+      const groups = bag.groupBy((row) => row.at(-1), { partitions: 9 }).toArray();
       const victim = () => [...cluster.running].find(([key]) => key.startsWith(stage))?.[1];
       await cluster.until(() => victim() !== undefined);
       cluster.killWorker(victim() as string);
@@ -155,6 +164,44 @@ test(
     }
   },
 );
+
+test(
+  "Bag shuffles make no replicas, and run only the lost producers again after a kill",
+  async (client, cluster) => {
+    const groups = from(client, range(400), { partitions: 12 }).groupBy((x) => x % 50).toArray();
+    const runs = new Set<string>();
+    const noteRuns = () => {
+      for (const key of cluster.running.keys()) runs.add(key);
+      return [...runs].filter((key) => key.startsWith("groupBy_rows")).length;
+    };
+    await cluster.until(() => noteRuns() >= 5);
+    const held = await client.hasWhat();
+    const isProducer = (key: string) => key.startsWith("from_groupBy");
+    assertEquals(Object.values(held).flat().filter(isProducer).length, 12);
+    const lost = held[cluster.workers.get("w1") as keyof typeof held]?.filter(isProducer) ?? [];
+    cluster.killWorker("w1");
+    runs.clear();
+    let isDone = false;
+    const result = groups.finally(() => isDone = true);
+    await cluster.until(() => (noteRuns(), isDone));
+    assertEquals([...runs].filter(isProducer).sort(), lost.sort());
+    assert(lost.length > 0 && lost.length < 12);
+    assertEquals(new Map(await result), Map.groupBy(range(400), (x) => x % 50));
+  },
+);
+
+test("Bag shuffles run no producer again if its worker retires", async (client, cluster) => {
+  const groups = from(client, range(400), { partitions: 12 }).groupBy((x) => x % 50).toArray();
+  const isRunning = (name: string) => [...cluster.running.keys()].some((key) => key.startsWith(name));
+  await cluster.until(() => isRunning("groupBy_rows"));
+  const retired = client.retireWorkers({ workers: ["w1"] });
+  let isDone = false;
+  const result = groups.finally(() => isDone = true);
+  await cluster.until(() => isDone || isRunning("from_groupBy"));
+  assert(isDone, "a producer runs again");
+  assertEquals(new Map(await result), Map.groupBy(range(400), (x) => x % 50));
+  await retired;
+});
 
 test("Bag functions may be closures, also with Futures", async (client) => {
   const [limit, offset] = [1, client.submit(() => 100)];

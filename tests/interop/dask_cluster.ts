@@ -495,6 +495,25 @@ Deno.test("A Bag's step has retries and failed rows on Dask's own scheduler, whi
   await assertRejects(async () => await once.submit(parse, "1").result(), Error, '"rerun: false"');
 });
 
+Deno.test("A Bag's shuffle fetches only ranges on Dask's own scheduler", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using _first = await Worker.start(address, { nthreads: 1 });
+  await using _second = await Worker.start(address, { nthreads: 1 });
+  await using client = await Client.connect(address);
+  const numbers = Array.from({ length: 400 }, (_, i) => i);
+  const bag = from(client, numbers, { partitions: 8 });
+  const groups = bag.groupBy((x) => x % 50).values({ prefetch: 1 });
+  const seen = [await groups.next(), await groups.next()].flatMap(({ value }) => value ? [value] : []);
+  const held = Object.values(await client.hasWhat()).flat();
+  assertEquals(held.filter((key) => key.startsWith("from_groupBy")).length, 8, "no replicas");
+  assertEquals(new Map([...seen, ...await Array.fromAsync(groups)]), Map.groupBy(numbers, (x) => x % 50));
+  // Whole batches need the sizes of the partitions, which this scheduler does not report.
+  const even = bag.filter((x) => x % 2 === 0);
+  const sizes = even.mapBatches((xs) => [xs.length], { size: 40 }).concat(even.filter(() => false));
+  assertEquals(await sizes.toArray(), [40, 40, 40, 40, 40]);
+});
+
 Deno.test("Client.shutdown closes the client and Dask's own scheduler, which sends no reply", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;

@@ -5,7 +5,7 @@
  */
 
 import type { Hidden, Pack, Piece as BagPiece, Skipped } from "../../../collection/tasks/contract.ts";
-import type { Parts } from "../../../collection/tasks/parts.ts";
+import type { Parts, RangeOf } from "../../../collection/tasks/parts.ts";
 import type { Destination, StagedFile } from "../../../formats/common/format.ts";
 import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
 
@@ -152,7 +152,7 @@ export type InputFormat =
   | { readonly kind: "staged"; readonly destination: Destination; readonly schema: Schema };
 
 /** One partition of an input: its pieces, its packs, the pieces of a Bag, or staged pieces. */
-export type InputData = readonly (Piece | Pack | BagPiece | StagedFile)[];
+export type InputData = readonly (Piece | RangeOf<Piece> | Pack | BagPiece | StagedFile)[];
 
 /** What a pass does with its rows, and so the type of its result. */
 export type End =
