@@ -3,28 +3,14 @@
 import { assert, assertEquals } from "@std/assert";
 import { Client, Scheduler, wait } from "../../mod.ts";
 import { HAS_NAMESPACES } from "../support/hosts/hosts.ts";
-import { roleCommand, statusBytes, TestProcess } from "../support/processes.ts";
-import { call, filesIn, range } from "../support/worker/file_cluster.ts";
+import { statusBytes } from "../support/processes.ts";
+import { call, filesIn, range, startDiskWorker } from "../support/worker/file_cluster.ts";
 
 async function start(stack: AsyncDisposableStack) {
   const root = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
-  /** Starts a worker. With `diskBytes`, its directory is a private file system of that size. */
-  const addWorker = async (name: string, diskBytes?: number) => {
-    const folder = `${root}/${name}`;
-    await Deno.mkdir(folder);
-    const flags = ["--name", name, "--nthreads", "1", "--no-nanny", "--memory-limit", "500MB"];
-    const own = roleCommand("worker.ts", [scheduler.address, ...flags, "--local-directory", folder], [
-      "--allow-write",
-    ]);
-    const mount = `mount -t tmpfs -o size=${diskBytes} tmpfs ${folder} && exec "$@"`;
-    const command = diskBytes === undefined
-      ? own
-      : ["unshare", "--mount", "sh", "-c", mount, "sh", ...own] as const;
-    const worker = stack.use(new TestProcess({ command }));
-    await worker.line(/Registered to:/);
-    return worker;
-  };
+  const addWorker = async (name: string, diskBytes?: number) =>
+    stack.use(await startDiskWorker(scheduler.address, `${root}/${name}`, diskBytes));
   return { root, scheduler, addWorker };
 }
 

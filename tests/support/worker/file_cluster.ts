@@ -1,8 +1,10 @@
 /** Helpers for tests of results in files. */
 
 import { readdirSync, statSync } from "node:fs";
+import { basename } from "node:path";
 import type { Client, Future } from "../../../mod.ts";
 import { rangeName } from "../../../protocol/messages/types/part_ranges.ts";
+import { TestProcess } from "../processes.ts";
 import type * as tasks from "./file_tasks.ts";
 
 const TASKS = import.meta.resolve("./file_tasks.ts");
@@ -36,4 +38,32 @@ export function filesIn(directory: string): Map<string, number> {
   } catch {
     return filesIn(directory); // one was deleted meanwhile
   }
+}
+
+/**
+ * Starts a worker process with 500 MB of memory, which has the name of its new local directory.
+ *
+ * @param diskBytes Makes that directory a private file system of this size, which needs root.
+ */
+export async function startDiskWorker(scheduler: string, folder: string, diskBytes?: number) {
+  await Deno.mkdir(folder);
+  const flags = ["--name", basename(folder), "--nthreads", "1", "--no-nanny", "--memory-limit", "500MB"];
+  const entry = import.meta.resolve("../../../worker.ts");
+  const own = [
+    Deno.execPath(),
+    "run",
+    "-A",
+    "--no-lock",
+    entry,
+    scheduler,
+    ...flags,
+    "--local-directory",
+    folder,
+  ] as const;
+  const mount = `mount -t tmpfs -o size=${diskBytes} tmpfs ${folder} && exec "$@"`;
+  const worker = new TestProcess({
+    command: diskBytes === undefined ? own : ["unshare", "--mount", "sh", "-c", mount, "sh", ...own],
+  });
+  await worker.line(/Registered to:/);
+  return worker;
 }
