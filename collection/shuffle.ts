@@ -24,7 +24,7 @@ export const BRANCHES_MAX = 16;
  * Maximum number of inputs of a task in a shuffle, and of parts in its result. With more, the many small
  * parts would cost more than another round.
  */
-const SHUFFLE_BRANCHES_MAX = 128;
+export const SHUFFLE_BRANCHES_MAX = 128;
 
 /**
  * Options of tasks that only move bytes. A cache has the same bytes in the results of the passes before. They
@@ -32,9 +32,13 @@ const SHUFFLE_BRANCHES_MAX = 128;
  */
 export const MOVING: TaskOptions = { cache: false, pure: true };
 
-/** Returns the argument by which a task takes one part of the result of `task`, and no other. */
-export function partAt(task: Delayed<Parts>, index: number): LaterPart {
-  return { [rangeName([index, index + 1])]: task };
+/** Returns the argument by which a task takes only the parts of a result from `start` up to `end`. */
+export function partAt<P extends Delayed<Parts> | Future<Parts>>(
+  result: P,
+  start: number,
+  end = start + 1,
+): RangeOf<P> {
+  return { [rangeName([start, end])]: result };
 }
 
 /**

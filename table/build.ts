@@ -5,7 +5,19 @@
 import type { Pack } from "../collection/tasks/contract.ts";
 import { fromBytes } from "../collection/tasks/pieces.ts";
 import type { Split } from "../formats/common/format.ts";
-import { gathered, hashed, partitionsFor, ranged, runsBySize } from "./exchanges.ts";
+import { sum } from "../internal/sum.ts";
+import {
+  byHash,
+  byRange,
+  divided,
+  gathered,
+  merged,
+  partitionsFor,
+  partsFor,
+  type Route,
+  runsBySize,
+  shuffled,
+} from "./exchanges.ts";
 import { join } from "./joins.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOf, lengthOf, sliceOf, type Stage, type Stages, type Stored, withClauses } from "./stages.ts";
@@ -95,7 +107,7 @@ async function stageOf(query: CheckedQuery, node: Node, inputs: readonly Stage[]
       const all = inputs.map((stage, i) => withClauses(stage, name, [step.clauses[i] as string]));
       return {
         branches: all.flatMap(({ branches }) => branches),
-        estimate: all.reduce((sum, { estimate }) => sum + estimate, 0),
+        estimate: sum(all, ({ estimate }) => estimate),
         owned: all.flatMap(({ owned }) => owned),
       };
     }
@@ -120,7 +132,9 @@ async function readFiles(
   const blockSize = (packs[0] && splitOf(packs[0]).options.blockSize) ?? PACKING.bytes;
   const runs = runsBySize(blocks, mayPack ? Math.min(blockSize, total / PACKING.partitions) : 0);
   const data = runs.length > 0 ? runs.map((run) => run.map(({ pack }) => pack)) : [[]];
-  return stages.reading(plan.method, { kind: "files", schema: step.schema }, data, total);
+  const estimate = share *
+    sum(blocks.map(({ pack }) => splitOf(pack)), ({ size, uncutSize }) => uncutSize ?? size);
+  return stages.reading(plan.method, { kind: "files", schema: step.schema }, data, estimate);
 }
 
 async function grouped(
@@ -131,9 +145,17 @@ async function grouped(
   partitions: number | undefined,
 ): Promise<Stage> {
   if (lengthOf(input) === 1 && (partitions ?? 1) === 1) return withClauses(input, name, [clause]);
-  let stage = split === undefined ? input : withClauses(input, name, [split.partial]);
-  if (partitions === undefined && keys.length > 0) stage = await stages.measured(stage, name);
-  const moved = hashed(stages, stage, name, keys, partitions ?? partitionsFor(stage.estimate));
+  const stage = split === undefined ? input : withClauses(input, name, [split.partial]);
+  // The states of aggregates are usually so few that one task takes them all.
+  const parts = split === undefined ? partsFor(stages, [stage]) : 1;
+  const moved = await exchanged(
+    stages,
+    stage,
+    name,
+    keys.length > 0 ? partitions : 1,
+    parts,
+    (_, count) => byHash(keys, count),
+  );
   return withClauses(moved, name, split?.final ?? [clause]);
 }
 
@@ -147,8 +169,39 @@ async function sorted(
   const sort = (stage: Stage) => withClauses(stage, "sort", [clause]);
   if (lengthOf(input) === 1 && (hasLimit || (partitions ?? 1) === 1)) return sort(input);
   if (hasLimit) return sort(gathered(stages, sort(input), "sort"));
-  const stage = await stages.measured(input, "sort");
-  return sort(await ranged(stages, stage, key, partitions ?? partitionsFor(stage.estimate)));
+  // The sample reads files a second time. Anything else is stored for it.
+  const stage = readsOnlyFiles(input) && !stages.job.isCached ? input : await stages.measured(input, "sort");
+  const routeOf = (own: Stage, count: number) => byRange(stages, own, key, count);
+  return sort(await exchanged(stages, stage, "sort", partitions, partsFor(stages, [stage]), routeOf));
+}
+
+function readsOnlyFiles({ branches }: Stage): boolean {
+  return branches.every(({ functions, formats }) =>
+    functions.length === 0 && Object.values(formats).every(({ kind }) => kind === "files")
+  );
+}
+
+/**
+ * Shuffles a stage into `partitions`, or else into as many as its size needs.
+ *
+ * @param parts The guess at that number.
+ */
+async function exchanged(
+  stages: Stages,
+  given: Stage,
+  name: string,
+  partitions: number | undefined,
+  parts: number,
+  routeOf: (stage: Stage, count: number) => Route | Promise<Route>,
+): Promise<Stage> {
+  let stage = given;
+  if (partitions === undefined && stage.stored === undefined) {
+    const route = await routeOf(stage, parts);
+    stage = await divided(stages, stage, name, route);
+    const [moved] = merged(stages, [stage], name, route.count) ?? [];
+    if (moved !== undefined) return moved;
+  }
+  return shuffled(stages, stage, name, await routeOf(stage, partitions ?? partitionsFor(stage.estimate)));
 }
 
 /** Computes one partition, and then twice as many at a time, until they have `count` rows. */

@@ -1,10 +1,19 @@
 /**
- * Moves the rows of a Table between partitions. Rows are measured before they move, so the number of new
- * partitions follows their real bytes, and not a guess at what a filter or a join leaves.
+ * Moves the rows of a Table between partitions. Rows are divided into parts by a guess at their size, and
+ * measured as they are written. The new partitions then follow their real bytes: each takes a range of parts,
+ * and only parts that are far too large are divided again.
  */
 
-import { BRANCHES_MAX, MOVING, shuffleInRounds } from "../collection/shuffle.ts";
+import {
+  boundsOf,
+  BRANCHES_MAX,
+  MOVING,
+  partAt,
+  SHUFFLE_BRANCHES_MAX,
+  shuffleInRounds,
+} from "../collection/shuffle.ts";
 import type { Output } from "../collection/tasks/contract.ts";
+import { sum } from "../internal/sum.ts";
 import {
   type Branch,
   bytesOf,
@@ -15,7 +24,7 @@ import {
   withClauses,
 } from "./stages.ts";
 import type { Piece, Schema } from "./tasks/common/contract.ts";
-import { TARGET } from "./tasks/common/sql_text.ts";
+import { RESERVED, TARGET } from "./tasks/common/sql_text.ts";
 
 const MIB = 1024 * 1024;
 /** The size of a partition after a shuffle, without compression. */
@@ -27,6 +36,18 @@ const SAMPLES_PER_PARTITION = 64;
 /** The length at which a sampled key is cut, in hexadecimal digits. */
 const SAMPLE_DIGITS = 512;
 
+/** The column with the position of a sampled row in its partition. */
+const POSITION = `${RESERVED}position`;
+
+/** Where the rows of a shuffle go. */
+export interface Route {
+  /** A value that `target` reads as the column `TARGET`, so that it is computed once. */
+  readonly key?: string;
+  /** The expression for the number of a row's new partition. */
+  readonly target: string;
+  readonly count: number;
+}
+
 /** Returns the number of partitions for rows of this size. */
 export function partitionsFor(bytes: number): number {
   return Math.max(
@@ -34,6 +55,17 @@ export function partitionsFor(bytes: number): number {
     Math.ceil(bytes / PARTITION_BYTES),
     Math.min(SPREAD.partitions, Math.ceil(bytes / SPREAD.bytes)),
   );
+}
+
+/**
+ * Returns the number of parts for stages whose size is a guess. It is 1, so that they are measured before they
+ * are divided, if one round would not do, or if the job has a cache, whose keys must not depend on the guess.
+ */
+export function partsFor({ job }: Stages, sides: readonly Stage[]): number {
+  const count = partitionsFor(sum(sides, ({ estimate }) => estimate));
+  const isOneRound = count <= SHUFFLE_BRANCHES_MAX &&
+    sides.every((side) => lengthOf(side) * count <= SHUFFLE_BRANCHES_MAX ** 2);
+  return isOneRound && !job.isCached ? count : 1;
 }
 
 /** Divides items into consecutive runs of up to `limit` bytes, that one task can take. */
@@ -63,36 +95,36 @@ export function gathered(stages: Stages, stage: Stage, name: string): Stage {
   }, name);
 }
 
-/** Returns a stage with `count` partitions, in which rows with equal `keys` are in the same one. */
-export function hashed(stages: Stages, stage: Stage, name: string, keys: Schema, count: number): Stage {
-  if (keys.length === 0 || count === 1) return gathered(stages, stage, name);
+/** Returns the route on which rows with equal `keys` meet. */
+export function byHash(keys: Schema, count: number): Route {
   // DuckDB's hash tables use the low bits of the same hash, so those must not be equal within a partition.
   const target = `hash(hash(${keys.map(({ name }) => name).join(", ")})) % ${count}`;
-  return shuffled(stages, stage, name, { target, count });
+  return keys.length === 0 ? TOGETHER : { target, count };
 }
 
-/**
- * Returns a stage with about `count` partitions, each of which has a range of `key`, in ascending order.
- *
- * @param stage A measured stage.
- */
-export async function ranged(stages: Stages, stage: Stage, key: string, count: number): Promise<Stage> {
-  if (count === 1) return gathered(stages, stage, "sort");
+const TOGETHER: Route = { target: "0", count: 1 };
+
+/** Samples a stage, and returns a route to up to `count` ranges of `key`, in ascending order. */
+export async function byRange(stages: Stages, stage: Stage, key: string, count: number): Promise<Route> {
+  if (count === 1) return TOGETHER;
   const size = Math.ceil(SAMPLES_PER_PARTITION * Math.max(count / lengthOf(stage), 1));
   const sample = withClauses(stage, "sort", [
+    `select *, row_number() over () as ${POSITION}`,
     `select * using sample reservoir(${size} rows) repeatable (1)`,
-    `select left(hex(${key}), ${SAMPLE_DIGITS}) as key`,
+    `select left(hex(${key}), ${SAMPLE_DIGITS}) as key, max(${POSITION}) over ()::double as rows`,
   ]);
   const annotations = stages.job.annotationsFor("sort", "hint");
   const outputs = await stages.job.run(
-    stages.passes<Output<{ key: string }[]>>(sample, "sample", { kind: "rows" }, { annotations }),
+    stages.passes<Output<{ key: string; rows: number }[]>>(sample, "sample", { kind: "rows" }, {
+      annotations,
+    }),
     true,
   );
+  // The last position in a sample is close to the number of rows, which stands in for unknown bytes.
   const samples = outputs.flatMap(({ value }, i) =>
-    value.map(({ key }) => ({ key, bytes: (stage.stored?.[i]?.bytes ?? 0) / value.length }))
+    value.map(({ key, rows }) => ({ key, bytes: (stage.stored?.[i]?.bytes ?? rows) / value.length }))
   );
   const bounds = quantilesOf(samples, count);
-  if (bounds.length === 0) return gathered(stages, stage, "sort");
   const search = (low: number, high: number): string => {
     const middle = (low + high) >> 1;
     if (low === high) return String(low);
@@ -100,11 +132,7 @@ export async function ranged(stages: Stages, stage: Stage, key: string, count: n
       search(middle + 1, high)
     } end`;
   };
-  return shuffled(stages, stage, "sort", {
-    key,
-    target: search(0, bounds.length),
-    count: bounds.length + 1,
-  });
+  return { key, target: search(0, bounds.length), count: bounds.length + 1 };
 }
 
 /** Returns the distinct keys that divide the bytes of some samples into up to `count` equal parts. */
@@ -118,35 +146,56 @@ function quantilesOf(samples: { key: string; bytes: number }[], count: number): 
   return [...bounds];
 }
 
-/** Where the rows of a shuffle go. */
-interface Route {
-  /** A value that `target` reads as the column `TARGET`, so that it is computed once. */
-  readonly key?: string;
-  /** The expression for the number of a row's new partition. */
-  readonly target: string;
-  readonly count: number;
+/** Stores each partition of a stage in the parts of a route. Returns a stage that knows their sizes. */
+export function divided(stages: Stages, given: Stage, name: string, route: Route): Promise<Stage> {
+  if (route.count === 1) return stages.measured(given, name);
+  const [stage, bounds] = [withTargets(stages, given, name, route), boundsOf(0, route.count, route.count)];
+  return stages.store(given, name, stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds));
 }
 
-function shuffled(
+/**
+ * Returns the new partitions of stages that are {@linkcode divided} into `parts`, or `undefined` if those are
+ * too large.
+ */
+export function merged(
   stages: Stages,
-  given: Stage,
+  sides: readonly Stage[],
   name: string,
-  { key = "0", target, count }: Route,
-): Stage {
-  const format = { kind: "pieces" } as const;
+  parts: number,
+): Stage[] | undefined {
+  const bytes = sum(sides, ({ estimate }) => estimate);
+  const wanted = partitionsFor(bytes);
+  if (wanted === 1) return sides.map((side) => gathered(stages, side, name));
+  if (parts === 1 || bytes / parts > 2 * PARTITION_BYTES) return undefined;
+  const bounds = boundsOf(0, parts, Math.ceil(parts / Math.max(Math.floor(parts / wanted), 1)));
+  return sides.map(({ stored = [], estimate, owned }) => {
+    const data = bounds.slice(1).map((end, i) =>
+      stored.map(({ piece }) => partAt(piece, bounds[i] as number, end))
+    );
+    return { ...stages.reading(name, { kind: "pieces" }, data, estimate), owned };
+  });
+}
+
+function withTargets(stages: Stages, given: Stage, name: string, { key = "0", target, count }: Route): Stage {
   // Each task makes a part for each range, so small partitions share a task.
   const runs = given.stored &&
     runsBySize(given.stored, given.estimate / count).map((run) => run.map(({ piece }) => piece));
-  const stage = withClauses(runs ? stages.reading(name, format, runs, 0) : given, name, [
+  return withClauses(runs ? stages.reading(name, { kind: "pieces" }, runs, 0) : given, name, [
     `select *, ${key} as ${TARGET}`,
     `select * replace ((${target})::integer as ${TARGET})`,
   ]);
+}
+
+/** Returns a stage with exactly the partitions of a route. */
+export function shuffled(stages: Stages, given: Stage, name: string, route: Route): Stage {
+  if (route.count === 1) return gathered(stages, given, name);
+  const [format, stage] = [{ kind: "pieces" } as const, withTargets(stages, given, name, route)];
   const middle = stages.reading("shuffle", format, [], 0).branches[0] as Branch;
   const [input = ""] = Object.keys(middle.formats);
   const regroup = stages.passFunction<Piece>(middle, "shuffle", { kind: "divide" }, MOVING);
   const pieces = shuffleInRounds(
     lengthOf(stage),
-    count,
+    route.count,
     (bounds) => stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds),
     ({ pieces, bounds }) => regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
   );

@@ -1,6 +1,6 @@
 /** Joins two stages: by sending a small side to all partitions of the other, or else by shuffling both. */
 
-import { gathered, hashed, partitionsFor } from "./exchanges.ts";
+import { byHash, divided, gathered, merged, partitionsFor, partsFor, shuffled } from "./exchanges.ts";
 import type { Branch, Stage, Stages } from "./stages.ts";
 import type { JoinKind, Piece, Work } from "./tasks/common/contract.ts";
 import { joined } from "./tasks/common/sql_text.ts";
@@ -38,9 +38,25 @@ export async function join(
     owned: [...sides[0].owned, ...sides[1].owned],
   });
 
+  const zipped = (moved: readonly Stage[]): Stage => {
+    const [left, right] = moved.map(({ branches }) => branches[0]) as [Branch, Branch];
+    return result([
+      pair(left, right, left.partitions.map((data, i) => ({ ...data, ...right.partitions[i] }))),
+    ]);
+  };
+
   if (partitions === undefined) {
+    const undivided = new Set([0, 1] as const);
+    let parts: number | undefined;
+    const divide = async (side: 0 | 1) => {
+      parts ??= partsFor(stages, sides);
+      sides[side] = await divided(stages, sides[side], "join", byHash(keys[side], parts));
+      undivided.delete(side);
+    };
     for (const side of REPEATABLE[how].toSorted((a, b) => sides[a].estimate - sides[b].estimate)) {
-      sides[side] = await stages.measured(sides[side], "join");
+      // A side is stored as it will probably be needed. It can be broadcast in parts too.
+      if (sides[side].estimate > BROADCAST_BYTES && sides[side].stored === undefined) await divide(side);
+      else sides[side] = await stages.measured(sides[side], "join");
       if (sides[side].estimate > BROADCAST_BYTES) continue;
       const small = inOnePiece(stages, sides[side]);
       return result(sides[side === 0 ? 1 : 0].branches.map((large) => {
@@ -50,13 +66,14 @@ export async function join(
           : pair(large, small, partitions);
       }));
     }
-    for (const side of [0, 1] as const) sides[side] = await stages.measured(sides[side], "join");
+    for (const side of undivided) await divide(side);
+    const moved = merged(stages, sides, "join", parts as number);
+    if (moved !== undefined) return zipped(moved);
   }
   const count = partitions ?? partitionsFor(sides[0].estimate + sides[1].estimate);
-  const [left, right] = ([0, 1] as const).map((side) =>
-    hashed(stages, sides[side], "join", keys[side], count).branches[0]
-  ) as [Branch, Branch];
-  return result([pair(left, right, left.partitions.map((data, i) => ({ ...data, ...right.partitions[i] })))]);
+  return zipped(
+    ([0, 1] as const).map((side) => shuffled(stages, sides[side], "join", byHash(keys[side], count))),
+  );
 }
 
 /** Merges the pieces of a measured stage, so that the many tasks which read them open only one. */

@@ -48,7 +48,7 @@ export interface Stored extends Size {
 export interface Stage {
   /** Their partitions are in the order of the rows. */
   readonly branches: readonly Branch[];
-  /** A guess at the bytes of its rows, which only decides what is measured first. */
+  /** The bytes of its rows if they are `stored`, and else a guess. */
   readonly estimate: number;
   /** Set if the rows are exactly those of these pieces. */
   readonly stored?: readonly Stored[] | undefined;
@@ -196,7 +196,18 @@ export class Stages {
     use: "hint" | "rows" = "hint",
   ): Promise<Stage & { readonly stored: readonly Stored[] }> {
     if (stage.stored !== undefined) return { ...stage, stored: stage.stored };
-    const pieces = this.job.submit(this.passes<Piece>(stage, name, { kind: "piece" }));
+    return await this.store(stage, name, this.passes(stage, name, { kind: "piece" }), isPreparation, use);
+  }
+
+  /** Like {@linkcode measured}, for given tasks that store the partitions of a stage. */
+  async store(
+    stage: Stage,
+    name: string,
+    tasks: readonly Delayed<Piece>[],
+    isPreparation = true,
+    use: "hint" | "rows" = "hint",
+  ): Promise<Stage & { readonly stored: readonly Stored[] }> {
+    const pieces = this.job.submit(tasks);
     this.job.release(stage.owned);
     const sizes = await this.job.sizesOf(pieces, use, isPreparation);
     const stored = pieces.map((piece, i) => ({ ...sizes[i] as Size, piece }));
