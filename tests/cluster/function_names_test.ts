@@ -68,7 +68,7 @@ Deno.test("Fused tasks and the tasks of a Bag are shown by their steps, also wit
     const rows = from(client, [1, 2, 3, 4], { partitions: 2 }).map(enrich);
     const odd = rows.filter((x) => x % 2 === 1); // filter
     await odd.groupBy((x) => x % 3).toArray();
-    const expected = [`from → enrich → ${at("filter")} → groupBy`, "shuffle", "groupBy → rows"];
+    const expected = [`from → enrich → ${at("filter")} → groupBy`, "groupBy → rows"];
     if (!isCached) {
       await client.compute(delayed(enrich)(delayed(nap)("Oslo")), { fuse: true }).result();
       expected.push("nap → enrich");
