@@ -19,11 +19,7 @@ import { isRelayed, VIA_SCHEDULER } from "../protocol/messages/types/address.ts"
 import type { ClusterTrust } from "../protocol/messages/requests/joining.ts";
 import type { Address, Key } from "../protocol/messages/types/field_validators.ts";
 import type { ConnectionInfo, SecurityFacts } from "../protocol/messages/monitoring/cluster_info.ts";
-import {
-  type Run,
-  type RunReply,
-  WORKER_OPERATIONS,
-} from "../protocol/messages/requests/worker_operations.ts";
+import type { Run, RunReply } from "../protocol/messages/requests/worker_operations.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { describeConnections } from "../comm/rpc/connection_info.ts";

@@ -4,7 +4,7 @@
  * and checksums stay in memory, so the files last only as long as their worker.
  */
 
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import process from "node:process";
 import { crc32 } from "node:zlib";
 import { messageOf } from "../../internal/errors.ts";
 import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
@@ -13,6 +13,9 @@ import { type SlicedFrame, SlicedPayload } from "../../protocol/msgpack/sliced_p
 
 /** Bytes that are read, written, compressed or sent in one step, which takes a few milliseconds. */
 export const SLICE_BYTES: number = 1 << 20;
+
+/** Loaded on demand, because a worker starts faster without it. */
+const fs = () => process.getBuiltinModule("node:fs");
 
 /** A file with frames. Frames of the same file refer to the same object. */
 export interface FrameFile {
@@ -83,7 +86,7 @@ export class FileFrame<File extends FrameFile = FrameFile> implements Extent, Sl
    */
   forEachSlice(write: (slice: Uint8Array) => void, target?: Uint8Array): void {
     if (this.byteLength === 0) return;
-    const descriptor = this.#explained(() => openSync(this.file.path, "r"));
+    const descriptor = this.#explained(() => fs().openSync(this.file.path, "r"));
     try {
       let offset = this.offset;
       for (const { stored, decode } of this.steps(target)) {
@@ -91,7 +94,7 @@ export class FileFrame<File extends FrameFile = FrameFile> implements Extent, Sl
         offset += stored.length;
       }
     } finally {
-      closeSync(descriptor);
+      fs().closeSync(descriptor);
     }
   }
 
@@ -105,7 +108,7 @@ export class FileFrame<File extends FrameFile = FrameFile> implements Extent, Sl
   isWholeFile(): boolean {
     const { file, offset, byteLength, sizes } = this;
     return offset === 0 && sizes === undefined &&
-      this.#explained(() => statSync(file.path)).size === byteLength;
+      this.#explained(() => fs().statSync(file.path)).size === byteLength;
   }
 
   #explained<T>(read: () => T): T {
@@ -139,6 +142,6 @@ export function bytesRead(count: number | null): number {
 
 function fillSync(descriptor: number, offset: number, bytes: Uint8Array): void {
   for (let done = 0; done < bytes.length;) {
-    done += bytesRead(readSync(descriptor, bytes, done, bytes.length - done, offset + done));
+    done += bytesRead(fs().readSync(descriptor, bytes, done, bytes.length - done, offset + done));
   }
 }

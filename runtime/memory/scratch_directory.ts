@@ -6,7 +6,6 @@
  * A lock marks a directory as in use. A process id would not do, because containers reuse them.
  */
 
-import { existsSync } from "node:fs";
 import { getLogger } from "../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { systemFaultOf } from "../../internal/system_errors.ts";
@@ -65,7 +64,7 @@ export class OnDemandFolder implements Disposable {
 
   /** Returns a number that no file has had, and its path. The caller must create the file in this turn. */
   newFile(): { readonly number: number; readonly path: string } {
-    if (this.#folder !== undefined && !existsSync(this.#folder.path)) this[Symbol.dispose]();
+    if (this.#folder !== undefined && !isFolder(this.#folder.path)) this[Symbol.dispose]();
     this.#folder ??= makeWorkFolder(this.#parent, this.#name);
     const number = this.#count++;
     return { number, path: `${this.#folder.path}/${number}` };
@@ -75,7 +74,7 @@ export class OnDemandFolder implements Disposable {
   removeIfEmpty(): void {
     if (this.#folder === undefined) return;
     try {
-      if (existsSync(this.#folder.path)) Deno.removeSync(this.#folder.path);
+      if (isFolder(this.#folder.path)) Deno.removeSync(this.#folder.path);
       this[Symbol.dispose]();
     } catch {
       // It has files.
@@ -92,11 +91,16 @@ export class OnDemandFolder implements Disposable {
 /** Returns the path of the folder that {@linkcode makeWorkFolder} made; undefined if there is none. */
 export function findWorkFolder(parent: string, name: string): string | undefined {
   const shared = findShared(parent);
+  return shared !== undefined && isFolder(`${shared}/${name}`) ? `${shared}/${name}` : undefined;
+}
+
+/** Whether there is a folder at `path`, and not a link to one. */
+function isFolder(path: string): boolean {
   try {
-    const path = `${shared}/${name}`;
-    return shared !== undefined && Deno.lstatSync(path).isDirectory ? path : undefined; // not a link to one
+    return Deno.lstatSync(path).isDirectory;
   } catch (error) {
-    return void unlessMissing(error);
+    unlessMissing(error);
+    return false;
   }
 }
 

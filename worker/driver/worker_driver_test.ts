@@ -235,7 +235,7 @@ Deno.test("WorkerDriver.admits refuses a task whose inputs can't fit, unless it 
   const process = new FakeProcess();
   using _worker = process.add("w", 1e9);
   const sent: SchedulerMessage[] = [];
-  const memory = { limit: 1e9, governor: process.governor, inputParking: () => undefined };
+  const memory = { limit: 1e9, governor: process.governor };
   const driver = performerOf(new MemoryStore(), UNUSED, scope, sent, systemClock, false, undefined, memory);
   const admits = (nbytes: number, holder: string) =>
     driver.admits({

@@ -41,6 +41,6 @@ function streamedPart({ status, key, header, frames, bytes }: RawMessage): Strea
   if (status === "slice") return bytes instanceof Uint8Array ? { status, bytes } : undefined;
   if (status !== "file" || !isString(key) || !isRecord(header) || !Array.isArray(frames)) return undefined;
   const isFrame = (one: unknown) =>
-    Array.isArray(one) && one.length === 2 && one.every((n) => Number.isInteger(n) && isSize(n));
+    Array.isArray(one) && one.length === 2 && one.every((n) => isSize(n) && n >= 0);
   return frames.every(isFrame) ? { status, key: key as Key, header, frames } : undefined;
 }

@@ -15,7 +15,7 @@ export function call(
   worker: string | undefined,
   name: keyof typeof tasks,
   ...args: unknown[]
-) {
+): Future<unknown> {
   const options = { key: `${name}-${crypto.randomUUID()}`, ...worker !== undefined && { workers: [worker] } };
   const run = async (url: string, name: string, args: unknown[]): Promise<unknown> =>
     await (await import(url))[name](...args);
@@ -23,7 +23,7 @@ export function call(
 }
 
 /** Returns the argument that stands for a range of a result's parts. */
-export function range(parts: Future<unknown>, start: number, end: number) {
+export function range(parts: Future<unknown>, start: number, end: number): Record<string, Future<unknown>> {
   return { [rangeName([start, end])]: parts };
 }
 
@@ -45,7 +45,11 @@ export function filesIn(directory: string): Map<string, number> {
  *
  * @param diskBytes Makes that directory a private file system of this size, which needs root.
  */
-export async function startDiskWorker(scheduler: string, folder: string, diskBytes?: number) {
+export async function startDiskWorker(
+  scheduler: string,
+  folder: string,
+  diskBytes?: number,
+): Promise<TestProcess> {
   await Deno.mkdir(folder);
   const flags = ["--name", basename(folder), "--nthreads", "1", "--no-nanny", "--memory-limit", "500MB"];
   const entry = import.meta.resolve("../../../worker.ts");

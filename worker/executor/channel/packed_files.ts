@@ -42,7 +42,7 @@ export function packResultFrames(frames: readonly FileFrame<RunnerFile>[]): stri
 export function unpackResultFrames(text: string, folder: string): FileFrame[] {
   const files = new Map<number, FrameFile>();
   return (JSON.parse(text) as readonly unknown[]).map((row) => {
-    if (!Array.isArray(row) || row.length !== 4 || !row.every((n) => Number.isInteger(n) && isSize(n))) {
+    if (!Array.isArray(row) || row.length !== 4 || !row.every((n) => isSize(n) && n >= 0)) {
       throw new TypeError("Malformed batch: the place of a result's file is invalid");
     }
     const [name, offset, byteLength, crc] = row as unknown as PackedResultFrame;
