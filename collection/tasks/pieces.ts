@@ -9,10 +9,11 @@ import { bytesText } from "../../internal/units.ts";
 import { concatenate } from "../../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
+import { joinSlices, type SlicedFrame } from "../../protocol/msgpack/sliced_payload.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import { type PackedPlaces, packPlaces, sliceOf } from "../../formats/common/row_places.ts";
 import type { Failures, Piece, Pieces, Skipped } from "./contract.ts";
-import { bytesOfPart, type Part, partOfBytes, Parts, partsIn } from "./parts.ts";
+import { bytesOfPart, type Part, Parts, partsIn } from "./parts.ts";
 import { sum } from "../../internal/sum.ts";
 
 /** Maximum number of rows in a batch that this package makes. */
@@ -86,29 +87,34 @@ export function* inBatches(rows: readonly unknown[]): Generator<unknown[]> {
 
 /** Concatenates chunks. */
 export function pieceOf(chunks: readonly Chunk[]): Piece {
-  const size = chunks.reduce((size, { bytes }) => size + HEADER_BYTES + bytes.length, 0);
-  checkMemory(size);
-  const piece = new Uint8Array(size);
-  const view = new DataView(piece.buffer);
-  let at = 0;
-  for (const { target, rows, bytes } of chunks) {
-    view.setUint32(at, target, true);
-    view.setUint32(at + 4, bytes.length, true);
-    view.setUint32(at + 8, rows, true);
-    piece.set(bytes, at + HEADER_BYTES);
-    at += HEADER_BYTES + bytes.length;
-  }
-  return piece;
+  const frame = frameOf(chunks);
+  checkMemory(frame.byteLength);
+  return joinSlices(frame, (size) => new Uint8Array(size));
 }
 
-/** Concatenates chunks as a part of a result. Its size leaves out the notes. */
+/** Returns the piece of some chunks without joining them, so that they are copied only to where they stay. */
+function frameOf(chunks: readonly Chunk[]): SlicedFrame {
+  return {
+    byteLength: sum(chunks, ({ bytes }) => HEADER_BYTES + bytes.length),
+    forEachSlice(write) {
+      const header = new DataView(new ArrayBuffer(HEADER_BYTES));
+      for (const { target, rows, bytes } of chunks) {
+        [target, bytes.length, rows].forEach((number, i) => header.setUint32(4 * i, number, true));
+        write(new Uint8Array(header.buffer));
+        write(bytes);
+      }
+    },
+  };
+}
+
+/** Makes a part of a result from chunks. Its size leaves out the notes. */
 export function partOf(chunks: readonly Chunk[]): Part {
   const filled = chunks.filter(({ rows }) => rows > 0);
-  return partOfBytes(
-    pieceOf(chunks),
-    sum(filled, ({ rows }) => rows),
-    sum(filled, ({ bytes }) => bytes.length),
-  );
+  return {
+    frame: frameOf(chunks),
+    rows: sum(filled, ({ rows }) => rows),
+    bytes: sum(filled, ({ bytes }) => bytes.length),
+  };
 }
 
 /**

@@ -139,6 +139,22 @@ export function hasGrownEnough(
 }
 
 /**
+ * Whether the pieces of a shuffle go to disk as they are made. Beyond half of the room they would soon be
+ * spilled, which costs a copy and a collection more.
+ */
+export function prefersDisk({ limit, pauseBytes }: Limits, used: number): boolean {
+  return used > Math.min(pauseBytes, limit) / 2;
+}
+
+/**
+ * Whether the process would pause if each of its `threads` threads allocated a little more. A task that asks
+ * the governor every few milliseconds forces no collection before that: V8's own cost a fraction as much.
+ */
+export function isAboutToPause({ limit, pauseBytes }: Limits, used: number, threads: number): boolean {
+  return used + SIGNIFICANT_BYTES * threads > Math.min(pauseBytes, limit);
+}
+
+/**
  * Decides about an allocation that would bring the process to `demand`.
  *
  * @param mayFree Whether the process has results to spill or garbage to collect.

@@ -3,6 +3,7 @@ import {
   admission,
   hasDroppedEnough,
   hasGrownEnough,
+  isAboutToPause,
   Ladder,
   type Limits,
   type MemoryThresholds,
@@ -110,4 +111,11 @@ Deno.test("admission waits only while that can help, and refuses only what would
   assertEquals(verdicts(900), ["wait", "admit", "admit"]);
   assertEquals(verdicts(960), ["wait", "wait", "refuse"]);
   assertEquals(verdicts(5000, { ...LIMITS, killBytes: Infinity }), ["wait", "admit", "admit"]);
+});
+
+Deno.test("isAboutToPause leaves each thread room for a significant allocation below the pause threshold", () => {
+  const limits = { limit: 1000e6, pauseBytes: 800e6, killBytes: 950e6 };
+  assertEquals([700e6, 780e6].map((used) => isAboutToPause(limits, used, 1)), [false, true]);
+  assertEquals(isAboutToPause(limits, 700e6, 4), true);
+  assertEquals(isAboutToPause({ ...limits, pauseBytes: Infinity }, 980e6, 1), true);
 });

@@ -1,4 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { existsSync } from "node:fs";
+import { from } from "../../bag.ts";
 import { Client, Config, Scheduler, Security, wait, Worker, type WorkerOptions } from "../../mod.ts";
 import { isRelayed } from "../../protocol/messages/types/address.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -185,4 +187,20 @@ Deno.test("a task moves from a worker whose disk is full, and names it if no oth
   await wait(all);
   assertEquals(all.map(({ status }) => status), all.map(() => "finished"));
   assertEquals([cluster.sizes("full").length, cluster.sizes("other").length], [0, 3 * 8]);
+});
+
+Deno.test("a Bag's shuffle goes through files on workers whose memory is half full", async () => {
+  await using cluster = await Fixture.start();
+  const memoryLimit = Math.ceil(Deno.memoryUsage().rss / 2); // workers of one process pool their limits
+  const settings = { target: 100 }; // nothing is spilled
+  await Promise.all(["a", "b"].map((name) => cluster.addWorker(name, { memoryLimit }, settings)));
+  const groups = from(cluster.client, [0, 1, 2, 3], { partitions: 4 })
+    .flatMap((n) => Array.from({ length: 5000 }, (_, i) => ({ key: i % 10, text: `${n} ${i}`.repeat(20) })))
+    .groupBy(({ key }) => key);
+  assertEquals(await groups.map(([, rows]) => rows.length).toArray(), new Array(10).fill(2000));
+  assert(
+    ["a", "b"].some((name) => existsSync(`${cluster.path(name)}/dask-scratch-space`)),
+    "no file was made",
+  );
+  await pollUntil(() => cluster.sizes("a").length + cluster.sizes("b").length === 0);
 });

@@ -5,6 +5,7 @@ import { bytesText } from "../../../internal/units.ts";
 import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
 import { BIG_FRAME_BYTES } from "../../../protocol/framing/frames.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import { Parts } from "../../../protocol/values/parts.ts";
 import { serializeInSlices } from "../../../protocol/values/serialize.ts";
 import { SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import { FileFrame, type FilePayload } from "../../../runtime/memory/file_frames.ts";
@@ -24,8 +25,9 @@ export interface ResultParts {
 }
 
 /**
- * Serializes a result. It is a `FilePayload` if the task has returned files, or if memory has no room for the
- * worker's copy beside it: the function's own arrays can't be moved, as the function may have kept them.
+ * Serializes a result. It is a `FilePayload` if the task has returned files, or parts while memory fills up;
+ * or if memory has no room for the worker's copy beside it: the function's own arrays can't be moved, as the
+ * function may have kept them.
  *
  * @throws {SerializationError} If a part of the value can't be serialized.
  * @throws {RangeError} If the copy does not fit in memory, and the result can't be written to disk.
@@ -41,10 +43,11 @@ export function encodeResult(run: TaskRun, value: unknown, parts: ResultParts): 
   const hasFiles = result instanceof SlicedPayload &&
     result.frames.some((frame) => frame instanceof FileFrame);
   const isTooLarge = sharesResults && !governor.mayCopy(result.nbytes);
-  if (hasFiles || isTooLarge) {
+  const isForDisk = hasFiles || (value instanceof Parts && files.areAdopted && governor.prefersDisk);
+  if (isForDisk || isTooLarge) {
     // Frames in shared memory belong to stored results, and are not copied.
     const own = result.frames.filter((frame) => !(frame instanceof Uint8Array && isShared(frame.buffer)));
-    const suitsDisk = hasFiles ? result.nbytes >= BIG_FRAME_BYTES : own.length === result.frames.length;
+    const suitsDisk = isForDisk ? result.nbytes >= BIG_FRAME_BYTES : own.length === result.frames.length;
     const written = suitsDisk ? files.write(run, result) : undefined;
     if (written !== undefined) return written;
     makeRoomForCopy(run, sum(own, ({ byteLength }) => byteLength), governor);

@@ -12,8 +12,10 @@ import {
   hasGrownEnough,
   headroom,
   IDLE_MS,
+  isAboutToPause,
   nativeBudget,
   PATIENCE_MS,
+  prefersDisk,
   readAheadBudget,
   Stall,
   STEP_BYTES,
@@ -114,6 +116,10 @@ export class ThreadGovernor {
     return readAheadBudget(this.ledger.limit, this.#threads);
   }
 
+  get prefersDisk(): boolean {
+    return prefersDisk(this.ledger, memoryUsage().rss);
+  }
+
   get nativeBytes(): number {
     return nativeBudget(this.ledger.limit, this.#threads);
   }
@@ -123,7 +129,8 @@ export class ThreadGovernor {
   duringTask(caller: () => TaskRun | undefined, nbytes: number, describe: DescribeNeed): void {
     if (nbytes < STEP_BYTES && now() - this.#checkedAt < MEASURE_MS) return;
     let { heapUsed, external, rss } = memoryUsage();
-    if (this.#hasGrown(heapUsed + external, rss, this.#live)) {
+    const isTight = isAboutToPause(this.ledger, rss + nbytes, this.#threads);
+    if (isTight && this.#hasGrown(heapUsed + external, rss, this.#live)) {
       collectGarbageSync();
       ({ heapUsed, external, rss } = memoryUsage());
       this.#live = { heap: heapUsed, buffers: external };
