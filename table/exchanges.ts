@@ -58,8 +58,9 @@ export function partitionsFor(bytes: number): number {
 }
 
 /**
- * Returns the number of parts for stages whose size is a guess. It is 1, so that they are measured before they
- * are divided, if one round would not do, or if the job has a cache, whose keys must not depend on the guess.
+ * Returns the number of parts for stages whose size is a guess. It is 1, so that they are measured before
+ * they are divided, if one round would not do, or if the job has a cache, whose keys must not depend on the
+ * guess.
  */
 export function partsFor({ job }: Stages, sides: readonly Stage[]): number {
   const count = partitionsFor(sum(sides, ({ estimate }) => estimate));

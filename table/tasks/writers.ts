@@ -129,8 +129,8 @@ async function writeParquet(
 }
 
 /**
- * Yields each folder of the output, such as `year=2024/`, with the query for its rows. DuckDB's `PARTITION_BY`
- * would lose their order when memory is short.
+ * Yields each folder of the output, such as `year=2024/`, with the query for its rows. DuckDB's
+ * `PARTITION_BY` would lose their order when memory is short.
  */
 async function* byFolder(
   session: Session,

@@ -87,6 +87,7 @@ export async function parse(
   for (const node of nodesOf(tree)) {
     const reason = allowsWindows && node.class === "WINDOW" ? undefined : REFUSED[node.class];
     if (reason !== undefined) refuse(reason);
+    if (hasCollatedResult(node)) refuse(REFUSED["COLLATE"] as string);
     if (node.export_state) refuse("EXPORT_STATE is not supported");
     if (node.class === "PARAMETER") seen.add(node.identifier);
     const [column = ""] = node.column_names ?? [];
@@ -151,6 +152,12 @@ export function* nodesOf(part: unknown): Generator<Tree> {
 export function rewritten(tree: Tree, replace: (node: Tree) => Tree): Tree {
   const text = JSON.stringify(tree, (_, part) => part?.class === undefined ? part : replace(part));
   return parseExactJson(text) as Tree;
+}
+
+/** Whether a call gives its strings a collation, which neither their type's name nor a piece would show. */
+function hasCollatedResult({ function_name = "", arguments: given = [] }: Tree): boolean {
+  return /^(?:json_transform|from_json)/i.test(function_name) &&
+    /\scollate\s/i.test(JSON.stringify(given.at(-1)));
 }
 
 /** Returns the number of arguments of a call. In `a.f(b)`, the column `a` is the first. */

@@ -55,8 +55,8 @@ export class PieceFiles {
   }
 
   /**
-   * Divides the rows of a query into pieces, in which they have no order. Returns the paths of those that have
-   * rows, by their numbers.
+   * Divides the rows of a query into pieces, in which they have no order. Returns the paths of those that
+   * have rows, by their numbers.
    *
    * @param position An expression for the number of a row's piece.
    */
@@ -82,7 +82,8 @@ export class PieceFiles {
   }
 
   /**
-   * Returns the summary of each piece. It reads them, because the size of a file hides that of repeated values.
+   * Returns the summary of each piece. It reads them, because the size of a file hides that of repeated
+   * values.
    *
    * @param approximate The folded names of the columns that the checksums leave out.
    */

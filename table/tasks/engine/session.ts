@@ -221,8 +221,8 @@ export class Session {
   }
 
   /**
-   * Lets SQL call a function with these and any further arguments, also with nulls. A function can't be removed
-   * from a database, so it outlives the session, and the first definition of a name counts.
+   * Lets SQL call a function with these and any further arguments, also with nulls. A function can't be
+   * removed from a database, so it outlives the session, and the first definition of a name counts.
    */
   async define(
     name: string,

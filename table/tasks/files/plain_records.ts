@@ -14,7 +14,7 @@ import { identifier, literal, sqlTypeOf } from "../common/sql_text.ts";
 
 /** How DuckDB reads the plain records of a split. */
 export interface PlainReader {
-  /** The source of a regular expression for one record with its line end, as UTF-8 with a character per byte. */
+  /** The source of a regular expression for the UTF-8 bytes of one record, with its line end. */
   readonly record: string;
   /** The SQL for each column that the records have, by name. */
   readonly columns: ReadonlyMap<string, string>;

@@ -4,7 +4,7 @@
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { rmSync } from "node:fs";
+import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { checkTask } from "../../../collection/tasks/checks.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
@@ -120,7 +120,7 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
   const isCounting = split.options.badRows === "skip";
   const source = new TextSplit(new Storage(split.options), split, finder);
   let lines = 0;
-  using copy = Deno.openSync(path, { write: true, createNew: true });
+  const copy = openSync(path, "wx");
   try {
     for await (const given of source.piecesAs(toUtf8((split.layout as TextLayout).encoding))) {
       checkTask();
@@ -129,13 +129,15 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
       if (!matchesAll(records, text)) return undefined;
       if (isCounting) lines += text.split("\n").length - 1;
       const bytes = text.length === given.length ? given : Buffer.from(text, "latin1");
-      for (let done = 0; done < bytes.length;) done += copy.writeSync(bytes.subarray(done));
+      for (let done = 0; done < bytes.length;) done += writeSync(copy, bytes, done);
     }
     return lines;
   } catch (error) {
     // Only the Bag's reader counts lines, which the message should have.
     if (error instanceof BadFileError) return undefined;
     throw error;
+  } finally {
+    closeSync(copy);
   }
 }
 
