@@ -4,7 +4,7 @@
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { closeSync, openSync, rmSync, writeSync } from "node:fs";
+import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { checkTask } from "../../../collection/tasks/checks.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
 import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
@@ -128,8 +128,7 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
       const text = given.toString("latin1").replaceAll("\r\n", "\n");
       if (!matchesAll(records, text)) return undefined;
       if (isCounting) lines += text.split("\n").length - 1;
-      const bytes = text.length === given.length ? given : Buffer.from(text, "latin1");
-      for (let done = 0; done < bytes.length;) done += writeSync(copy, bytes, done);
+      writeFileSync(copy, text.length === given.length ? given : Buffer.from(text, "latin1"));
     }
     return lines;
   } catch (error) {
