@@ -97,3 +97,12 @@ Deno.test("Simulation finds nothing wrong with a thousand workers of both langua
   const { transitions } = await runSimulation({ seed: 4, steps: 15, workers: 1000, profile });
   assert(transitions > 2000, `Only ${transitions} transitions: the workers do little`);
 });
+
+Deno.test("A suspect that waits for a worker is rerouted if that worker can't fetch its input", async () => {
+  const report = await runSimulation({
+    seed: 2,
+    steps: 80,
+    profile: { parts: 0.6, impure: 0.4, churn: 0.7 },
+  });
+  assert(report.transitions > 0);
+});

@@ -16,7 +16,7 @@ import { poolOf } from "../model/task_classification.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerPool } from "../model/worker_pool.ts";
 import type { WorkerState } from "../model/worker_state.ts";
-import { mayRun, mustRunAlone, possibleWorkers } from "./constraints.ts";
+import { mustRunAlone, obstacleOf, possibleWorkers } from "./constraints.ts";
 
 /** Maximum number of seconds for which a suspect waits for an empty worker. */
 const WAIT_SECONDS = 60;
@@ -66,7 +66,10 @@ export function placeSuspects(
     for (const ts of suspects.keys()) {
       if (ts.state !== State.NO_WORKER && ts.state !== State.QUEUED) suspects.delete(ts);
       else if (isolation.isIsolated(ws) || (ws.busy > 0 && !isolation.isOverdue(ts, m.now))) break;
-      else if (mayRun(m, ts, ws)) {
+      else {
+        // If the worker can't fetch an input, the transition has that computed again, or fails the task.
+        const obstacle = obstacleOf(m, ts, ws);
+        if (obstacle !== null && obstacle !== "unreachable") continue;
         m.recommendations.add(ts, State.PROCESSING);
         runTransitions(m);
       }

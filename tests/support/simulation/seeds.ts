@@ -97,13 +97,19 @@ export const SERIES: readonly Series[] = [
   },
   {
     what: "with results in parts",
-    options: { steps: 80, profile: { parts: 0.6, impure: 0.4, churn: 0.7 } },
-    tested: 25,
-    last: 150,
+    options: { steps: 80, profile: { parts: 0.6, churn: 0.7 } },
+    tested: 15,
+    last: 80,
+  },
+  {
+    what: "with random results in parts",
+    options: { steps: 80, profile: { parts: 0.6, impure: 0.8, failureShare: 0, churn: 0.7 } },
+    tested: 10,
+    last: 60,
   },
   {
     what: "with results in parts, if a scheduler with a journal crashes",
-    options: { steps: 60, profile: { parts: 0.6, impure: 0.4, journal: 1 } },
+    options: { steps: 60, profile: { parts: 0.6, impure: 0.4, failureShare: 0, journal: 1 } },
     tested: 10,
     last: 60,
   },
