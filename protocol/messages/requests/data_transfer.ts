@@ -24,6 +24,7 @@ import {
 } from "../types/field_validators.ts";
 import { keyedFromWire, keyList } from "../types/keys.ts";
 import { converted } from "../types/operation_table.ts";
+import { checkScatteredKeys } from "../types/part_ranges.ts";
 
 /** Default seconds that a `scatter` waits for a worker. */
 const SCATTER_SECONDS = 2;
@@ -321,6 +322,7 @@ function dataOf(reply: RawMessage): Extract<GatherReply, { readonly status: "OK"
 /** Returns the serialized values by key, without checking their content. */
 function valuesOf(message: RawMessage): Readonly<Record<string, Serialized>> {
   const data = checkKeyed(message, "data");
+  checkScatteredKeys(data);
   for (const key in data) {
     if (data[key as Key] instanceof Serialized) continue;
     throw new MessageError(`Cannot handle "${String(message["op"])}": value of "${key}" is not serialized`);

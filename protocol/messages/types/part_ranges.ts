@@ -9,7 +9,7 @@
 import type { Serialized } from "../../msgpack/serialized.ts";
 import type { SlicedPayload } from "../../msgpack/sliced_payload.ts";
 import { type PartRange, partSizesOf } from "../../values/parts.ts";
-import { isSize, type Key } from "./field_validators.ts";
+import { isSize, type Key, MessageError } from "./field_validators.ts";
 import type { Reference } from "./run_spec.ts";
 
 /** What a worker reports about one part. `bytes` is without compression, and `nbytes` as it is stored. */
@@ -50,6 +50,24 @@ export function rangeKey(key: Key, range: PartRange): Key {
 export function parseRangeKey(name: Key): { readonly key: Key; readonly range: PartRange } | undefined {
   const { key, range } = parsed(name) ?? {};
   return key === undefined || range === undefined ? undefined : { key, range };
+}
+
+/**
+ * Returns why no task or scattered value may have `key`; empty if one may. On a worker, its value would take
+ * the place of a range of another result.
+ */
+export function refusalOfKey(key: Key): string { // hot: per task
+  return parseRangeKey(key) === undefined
+    ? ""
+    : `the key ${JSON.stringify(key)} is reserved for a range of another result. Choose another key`;
+}
+
+/** Checks the keys of scattered values. Throws {@linkcode MessageError}. */
+export function checkScatteredKeys(byKey: Readonly<Record<Key, unknown>>): void {
+  for (const key in byKey) {
+    const refusal = refusalOfKey(key as Key);
+    if (refusal !== "") throw new MessageError(`Cannot scatter a value: ${refusal}`);
+  }
 }
 
 /** Returns the key of the task whose result, or range of it, is stored under `name`. */

@@ -16,6 +16,7 @@ import {
   optional,
   type RawMessage,
 } from "./field_validators.ts";
+import { checkScatteredKeys } from "./part_ranges.ts";
 import { type Numbered, numberOf } from "./sequence_numbers.ts";
 
 /** Client → scheduler: the sender stored values on workers, and wants them. */
@@ -39,6 +40,7 @@ export interface UpdateData extends Numbered {
 /** Parses an `update-data` message. Throws {@linkcode MessageError}. */
 export function parseUpdateData(message: RawMessage): UpdateData {
   const whoHas = checkWhoHas(message, "who_has");
+  checkScatteredKeys(whoHas);
   const sizes = checkKeyed(message, "nbytes");
   for (const key in whoHas) {
     if (!isSize(Object.hasOwn(sizes, key) ? sizes[key as Key] : -1)) {

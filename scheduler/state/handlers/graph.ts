@@ -30,6 +30,7 @@ import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { nameBeforeToken, taskName } from "../../../protocol/messages/types/key_split.ts";
 import { CALL_LIMIT } from "../../../protocol/messages/types/task_limit.ts";
 import { keyInUse } from "../../../protocol/messages/types/keys.ts";
+import { refusalOfKey } from "../../../protocol/messages/types/part_ranges.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;
@@ -155,7 +156,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
         if (ts.sequence < sequence) known.push(resubmitted(m, ts, row)); // else a duplicate in this message
         continue;
       }
-      const reason = refusal || admit(rowBytes(m, row), group.function, row[0]);
+      const reason = refusal || refusalOfKey(row[0]) || admit(rowBytes(m, row), group.function, row[0]);
       if (reason === "") {
         factory ??= new TaskFactory(m, cs, message);
         created.push(factory.make(group, row, created.length));
@@ -211,7 +212,8 @@ function collectRows(
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(resubmitted(m, ts, row));
       else if (!byKey.has(row[0])) {
-        const made = new GraphRow(group, row, refusal || admit(rowBytes(m, row), group.function, row[0]));
+        const reason = refusal || refusalOfKey(row[0]) || admit(rowBytes(m, row), group.function, row[0]);
+        const made = new GraphRow(group, row, reason);
         byKey.set(row[0], made);
         rows.push(made);
       }

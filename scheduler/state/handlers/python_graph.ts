@@ -9,6 +9,7 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/field_v
 import type { FailedGraph, PythonGraph, PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
 import { keySplit } from "../../../protocol/messages/types/key_split.ts";
+import { refusalOfKey } from "../../../protocol/messages/types/part_ranges.ts";
 import { canonicalForm, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
@@ -199,8 +200,8 @@ function admittedKeys(
 }
 
 /**
- * Returns `keys` and their transitive dependencies. If a key is unknown or in a cycle, returns the reason for
- * refusing the graph instead; no earlier step has checked this.
+ * Returns `keys` and their transitive dependencies. If a key is unknown, reserved or in a cycle, returns the
+ * reason for refusing the graph instead; no earlier step has checked this.
  */
 function neededKeys(
   m: SchedulerMachine,
@@ -221,6 +222,8 @@ function neededKeys(
     if (m.tasks.has(key)) continue; // an existing task keeps its definition
     const row = rows.get(key);
     if (row === undefined) return reasonOfUnknownInput(m, cs);
+    const refusal = refusalOfKey(key);
+    if (refusal !== "") return refusal;
     path.add(key);
     for (const dependency of row.dependencies) {
       if (path.has(dependency)) return "cyclic dependencies";

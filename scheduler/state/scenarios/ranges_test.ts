@@ -1,10 +1,17 @@
 /** Tasks that take a range of the parts of their inputs. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { parseScatter, parseUpdateWorkerData } from "../../../protocol/messages/requests/data_transfer.ts";
+import { parseUpdateData } from "../../../protocol/messages/types/update_data.ts";
+import { serializeValue } from "../../../protocol/values/serialize.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { rangeName } from "../../../protocol/messages/types/part_ranges.ts";
+import { rangeKey, rangeName } from "../../../protocol/messages/types/part_ranges.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
-import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
+import {
+  pythonGraph,
+  taskFinished,
+  updateGraph,
+} from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { levelOf } from "../features/stealing/stealing_costs.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { TaskState } from "../model/task_state.ts";
@@ -85,4 +92,28 @@ Deno.test("Stealing a task costs only its range", () => {
     return levelOf(fixture.state.machine, taskOf(fixture, key));
   };
   assertEquals([level("small", 0), level("large", 1) > 1], [1, true]);
+});
+
+Deno.test("No task or scattered value gets the key under which workers keep a range", () => {
+  const key = rangeKey("a" as Key, [0, 1]);
+  const graphs = [
+    updateGraph([[key]]),
+    updateGraph([[key], ["dependent", [key]]]),
+    pythonGraph([[key], ["dependent", [key]]], ["dependent"]),
+  ];
+  for (const graph of graphs) {
+    const fixture = cluster([MB], [MB]);
+    fixture.state.handleClientMessage(ALICE, graph as never, fixture.now);
+    assertMatch(fixture.flush().join(), /^alice cancelled-keys .* is reserved/);
+    assertEquals([...fixture.state.tasks.keys()].sort(), ["a", "b"]);
+  }
+  const scattered = {
+    client: ALICE,
+    data: { [key]: serializeValue(1) },
+    who_has: { [key]: [A] },
+    nbytes: { [key]: 1 },
+  };
+  for (const parse of [parseScatter, parseUpdateWorkerData, parseUpdateData]) {
+    assertThrows(() => parse(scattered), Error, "is reserved");
+  }
 });
