@@ -189,6 +189,17 @@ Deno.test("a task moves from a worker whose disk is full, and names it if no oth
   assertEquals([cluster.sizes("full").length, cluster.sizes("other").length], [0, 3 * 8]);
 });
 
+Deno.test("a task's own error named DiskFullError does not move it", async () => {
+  await using cluster = await Fixture.start();
+  await Promise.all([cluster.addWorker("a"), cluster.addWorker("b")]);
+  const task = cluster.client.submit((path: string) => {
+    Deno.writeTextFileSync(path, "ran ", { append: true });
+    throw Object.assign(new Error("the archive has no room"), { name: "DiskFullError" });
+  }, cluster.path("runs"));
+  await assertRejects(() => task.result(), Error, "the archive has no room");
+  assertEquals(await Deno.readTextFile(cluster.path("runs")), "ran ");
+});
+
 Deno.test("a Bag's shuffle goes through files on workers whose memory is half full", async () => {
   await using cluster = await Fixture.start();
   const memoryLimit = Math.ceil(Deno.memoryUsage().rss / 2); // workers of one process pool their limits

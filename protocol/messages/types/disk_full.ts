@@ -2,13 +2,15 @@
 
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 
+const MESSAGE_START = "The disk of worker";
+
 /** A task's temporary files or its result do not fit in the local directory of its worker. */
 export class DiskFullError extends DistributedError {
   /** @param reason What did not fit. */
   constructor(worker: string, reason: string, options?: ErrorOptions) {
     super(
       "DISK_FULL",
-      `The disk of worker ${worker} is full: ${reason}. Free space in its --local-directory, raise ` +
+      `${MESSAGE_START} ${worker} is full: ${reason}. Free space in its --local-directory, raise ` +
         `distributed.worker.memory.max-spill, or add workers`,
       options,
     );
@@ -27,5 +29,6 @@ export function diskFullFrom(cause: unknown, worker: string): DiskFullError | un
 
 /** Whether the `exception_text` of a failed task is that of a {@linkcode DiskFullError}. */
 export function isDiskFull(exceptionText: unknown): boolean {
-  return typeof exceptionText === "string" && exceptionText.startsWith("DiskFullError");
+  // The name alone would also match a class of the user.
+  return typeof exceptionText === "string" && exceptionText.startsWith(`DiskFullError("${MESSAGE_START} `);
 }
