@@ -127,6 +127,8 @@ export async function removeStaleDirectories(parent: string): Promise<void> {
     try {
       using lock = await Deno.open(lockOf(path), { write: true });
       if (!await lock.tryLock(true)) continue;
+      // Its owner may have deleted this lock since it was opened, and made the folder again with a new one.
+      if ((await lock.stat()).ino !== (await Deno.stat(lockOf(path))).ino) continue;
       logger.info(`Removing "${path}", which a worker left behind`);
       await Deno.remove(path, { recursive: true }).catch(unlessMissing); // it may be large
       removeWorkFolder(path);

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { makeWorkFolder, removeStaleDirectories } from "./scratch_directory.ts";
+import { makeWorkFolder, OnDemandFolder, removeStaleDirectories } from "./scratch_directory.ts";
 
 /** A temporary directory that is deleted on disposal. */
 class Fixture extends AsyncDisposableStack {
@@ -140,4 +140,21 @@ Deno.test({
     using folder = makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${shared}-${Deno.uid()}/`), folder.path);
   },
+});
+
+Deno.test("removeStaleDirectories keeps a folder that is made again while it looks at the earlier lock", async () => {
+  await using fixture = new Fixture();
+  using folder = new OnDemandFolder(fixture.parent);
+  folder.newFile();
+  let path = "";
+  const { tryLock } = Deno.FsFile.prototype;
+  Deno.FsFile.prototype.tryLock = function (this: Deno.FsFile, isExclusive?: boolean) {
+    folder.removeIfEmpty();
+    path = folder.newFile().path;
+    Deno.writeTextFileSync(path, "in use");
+    return tryLock.call(this, isExclusive);
+  };
+  fixture.defer(() => void (Deno.FsFile.prototype.tryLock = tryLock));
+  await removeStaleDirectories(fixture.parent);
+  assertEquals(await Deno.readTextFile(path), "in use");
 });
