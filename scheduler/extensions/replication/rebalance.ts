@@ -87,8 +87,10 @@ function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerSt
   // Don't move a result that would take the sender's memory use below the mean.
   if (task.size > sender.maxBytes) return undefined;
   // Between workers that can't dial each other, the move or each later use would go through the scheduler.
+  // A Python worker can neither read a result in parts nor serve a range of it.
   const index = recipients.findIndex(({ ws }) =>
-    !task.whoHas.has(ws) && canDial(ws, sender.ws) && canDial(sender.ws, ws)
+    !task.whoHas.has(ws) && canDial(ws, sender.ws) && canDial(sender.ws, ws) &&
+    (task.parts === null || ws.pool.runtime !== "python")
   );
   const recipient = recipients[index];
   // Recipients are sorted by free room, so if the result doesn't fit this one, it fits no later one.

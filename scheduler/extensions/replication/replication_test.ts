@@ -450,3 +450,14 @@ Deno.test("replicate does not count a result that is only being moved as an addi
   fixture.handle({ op: "worker-messages", worker: other, messages: [message] });
   assertEquals([holders(fixture, "x").sort(), fixture.answers.get(ask)], [[B, other], null]);
 });
+
+Deno.test("rebalance moves no result in parts to a Python worker, which can't read it", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  const python = "tls://10.0.0.9:1" as Address;
+  fixture.compute("a", "b", "c", "d");
+  fixture.addWorker(python, { runtime: "python" });
+  for (const key of ["a", "b", "c"]) (fixture.machine.tasks.get(key as Key) as TaskState).parts = [[1, 1, 1]];
+  fixture.commands.length = 0;
+  fixture.ask("rebalance", { workers: [A, python] });
+  assertEquals(fixture.commands, [`${python} acquire-replicas d`]);
+});
