@@ -50,7 +50,7 @@ Deno.test("A piece keeps", async (t) => {
     (it) => it.closeSync(),
   );
   const connection = cleanup.adopt(await instance.connect(), (it) => it.closeSync());
-  const path = `${folder.path}/local [1]?`;
+  const path = `${folder.path}/local [1]*`;
   Deno.mkdirSync(path);
   const { signal } = new AbortController();
   const session = new Session({ duckdb, instance, connection, folder: path, values: {}, signal });
@@ -90,6 +90,10 @@ Deno.test("A piece keeps", async (t) => {
       );
     },
   );
+
+  await t.step("the order of keys in so many variants that DuckDB would shred them", async () => {
+    await assertKept(`select range as id, {b: range, "2": 'x', a: 1.5}::VARIANT as v from range(31000)`);
+  });
 
   for (const [name, values] of gateSample(CASES, 4)) {
     await t.step(name, async () => {

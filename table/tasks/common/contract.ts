@@ -134,7 +134,7 @@ export interface Size {
   readonly bytes: number;
 }
 
-/** Rows between two tasks. Each part that has rows is a Parquet file; see `engine/pieces.ts`. */
+/** Rows between two tasks. Each part that has rows is a file; see `engine/pieces.ts`. */
 export type Piece = Parts<PieceNote>;
 
 /** What the parts of a {@linkcode Piece} share. */

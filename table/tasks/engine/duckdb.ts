@@ -88,8 +88,6 @@ export interface Chunk {
 
 /** One column of a {@linkcode Chunk}. */
 export interface Vector {
-  /** For a `VARIANT`: the struct in which DuckDB holds it. */
-  readonly structVec?: Vector;
   getItem(index: number): unknown;
   setItem(index: number, value: unknown): void;
   flush(): void;

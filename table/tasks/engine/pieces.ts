@@ -1,20 +1,13 @@
-/** Writes and reads pieces: the Parquet files in which the rows of a Table wait between tasks. */
+/** Writes and reads pieces: the files in which the rows of a Table wait between tasks. */
 
-import { mkdirSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
-import { assert } from "../../../internal/assert.ts";
+import { statSync } from "node:fs";
 import { rowHash } from "../common/comparison.ts";
 import type { Schema, Size } from "../common/contract.ts";
-import { emptyQuery, identifier, literal, named, RESERVED, select, typeHas } from "../common/sql_text.ts";
+import { emptyQuery, identifier, literal, named, select } from "../common/sql_text.ts";
+import { formatFor, PIECE, type PieceFormat } from "./piece_formats.ts";
 import type { Session } from "./session.ts";
 import { type Codec, codecOf } from "./stored_types.ts";
-import { defineVariantFunctions } from "./variants.ts";
 
-/** A piece is read once and whole, so it gets only the encodings that cost less than they save. */
-const FORMAT = "format parquet, compression zstd, compression_level 1, write_bloom_filter false, " +
-  "dictionary_size_limit 1000, row_group_size_bytes '8MiB'";
-/** The column with the number of a row's piece. It is not stored. */
-const PIECE = `${RESERVED}piece`;
 /** About what a value takes besides its text, and what an item of a list or map takes. */
 const VALUE_BYTES = 8;
 
@@ -32,26 +25,23 @@ export class PieceFiles {
   readonly schema: Schema;
   readonly #session: Session;
   readonly #codecs: readonly Codec[];
+  readonly #format: PieceFormat;
 
   private constructor(session: Session, schema: Schema, codecs: readonly Codec[]) {
     this.#session = session;
     this.schema = schema;
     this.#codecs = codecs;
+    this.#format = formatFor(schema);
   }
 
   static async of(session: Session, schema: Schema): Promise<PieceFiles> {
-    if (schema.some(({ type }) => typeHas(type, /\bVARIANT\b/))) await defineVariantFunctions(session);
     const types = await session.typesOf(schema.map(({ type }) => type));
     return new PieceFiles(session, schema, types.map((type) => codecOf(session.duckdb, type)));
   }
 
   /** Writes the rows of a query as one piece, in their order. Returns its path. */
-  async write(query: string): Promise<string> {
-    const path = this.#session.newPath();
-    await this.#session.rows(
-      `copy (${select(this.#stored())} from (${query})) to ${literal(path)} (${FORMAT})`,
-    );
-    return path;
+  write(query: string): Promise<string> {
+    return this.#format.write(this.#session, `${select(this.#stored())} from (${query})`);
   }
 
   /**
@@ -60,20 +50,9 @@ export class PieceFiles {
    *
    * @param position An expression for the number of a row's piece.
    */
-  async divide(query: string, position: string): Promise<Map<number, string>> {
-    const folder = this.#session.newPath();
-    mkdirSync(folder);
-    await this.#session.rows(
-      `copy (${select([...this.#stored(), named(position, PIECE)])} from (${query}))
-        to ${literal(folder)} (${FORMAT}, partition_by (${PIECE}))`,
-    );
-    return new Map(
-      readdirSync(folder).map((name) => {
-        const [file = "", other] = readdirSync(join(folder, name));
-        assert(other === undefined, "DuckDB has written a piece as several files");
-        return [Number(name.slice(`${PIECE}=`.length)), join(folder, name, file)];
-      }),
-    );
+  divide(query: string, position: string): Promise<Map<number, string>> {
+    const items = [...this.#stored(), named(position, PIECE)];
+    return this.#format.divide(this.#session, `${select(items)} from (${query})`);
   }
 
   /** Returns the query for the rows of some pieces, in their order. */
@@ -113,7 +92,7 @@ export class PieceFiles {
     });
     const files = paths.map((path) => literal(withoutGlob(path))).join(", ");
     return `${select([...items, ...more])}
-      from read_parquet([${files}], hive_partitioning = false) as piece`;
+      from ${this.#format.reader}([${files}], hive_partitioning = false) as piece`;
   }
 }
 

@@ -48,6 +48,7 @@ export const SETTINGS: Readonly<Record<string, string>> = {
   // Temporary files are read once, and a cache would hide a change of the user's.
   enable_external_file_cache: "false",
   fsync_mode: "none", // it writes only temporary files
+  variant_minimum_shredding_size: "-1", // a shredded variant loses the order of its keys
   // The worker measures the memory of its process, so freed memory must return to the system.
   allocator_flush_threshold: "16MiB",
   allocator_bulk_deallocation_flush_threshold: "16MiB",

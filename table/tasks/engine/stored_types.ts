@@ -6,7 +6,6 @@
 
 import { identifier, literal, RESERVED } from "../common/sql_text.ts";
 import type { DuckDb, Type } from "./duckdb.ts";
-import { VARIANT_FUNCTIONS } from "./variants.ts";
 
 /** The types whose values Parquet keeps. A cast restores those that come back in a wider type. */
 const KEPT = new RegExp(
@@ -44,10 +43,7 @@ const OTHERS: Readonly<Record<string, Codec>> = {
     store: (value) => `st_aswkb(${value})`,
     restore: (stored, like) => castLike(`st_geomfromwkb(${stored})`, like),
   },
-  VARIANT: {
-    store: (value) => `${VARIANT_FUNCTIONS.store}(${value})`,
-    restore: (stored) => `${VARIANT_FUNCTIONS.restore}(${stored})`,
-  },
+  VARIANT: AS_IT_IS, // its pieces are not Parquet; see `piece_formats.ts`
 };
 
 /**
