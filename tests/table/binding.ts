@@ -28,6 +28,14 @@ Deno.test("A Table follows DuckDB's binding", async (t) => {
     );
   });
 
+  await t.step("in aggregates of bit strings", async () => {
+    const columns = Object.fromEntries(
+      ["bit_and", "bit_or", "bit_xor"].map((name) => [name, `${name}(n::bit)::varchar`]),
+    );
+    const items = Object.entries(columns).map(([name, formula]) => `${formula} as ${name}`);
+    await assertSameAs(numbers.aggregate([], columns), reference, `select ${items} from numbers`);
+  });
+
   await t.step("in a method call of age, which does not depend on today", async () => {
     const [day, years] = ["date '2020-01-01' + 100 * n", "year(day.age(date '2000-06-01'))"];
     await assertSameAs(

@@ -22,6 +22,9 @@ const SPLITTABLE: ReadonlySet<string> = new Set([
   ...["corr", "covar_samp", "covar_pop"],
 ]);
 
+/** With one argument, their state is their result. DuckDB can't cast it for some types, such as `BIT`. */
+const SELF_COMBINING: ReadonlySet<string> = new Set(["min", "max", "bit_and", "bit_or", "bit_xor"]);
+
 type Split = NonNullable<(Work & { kind: "groups" })["split"]>;
 
 /** The SQL of an aggregate within each partition, and of the one that combines those results. */
@@ -102,8 +105,7 @@ async function splitOf(
  */
 async function halvesOf(session: Session, call: Tree, input: Schema, column: string): Promise<Halves> {
   const name = folded(call.function_name ?? "");
-  // Their state is their result, and DuckDB lacks its casts for several types.
-  if ((name === "min" || name === "max") && call.arguments?.length === 1) {
+  if (SELF_COMBINING.has(name) && call.arguments?.length === 1) {
     return { partial: await print(session, call), total: `${name}(${column})` };
   }
   const state = await print(session, { ...call, export_state: true });
