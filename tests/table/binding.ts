@@ -36,6 +36,11 @@ Deno.test("A Table follows DuckDB's binding", async (t) => {
     await assertSameAs(numbers.aggregate([], columns), reference, `select ${items} from numbers`);
   });
 
+  await t.step("in a structure of from_json whose field, and not its type, says collate", async () => {
+    const s = `from_json(json_object('to collate by', n), '{"to collate by": "INTEGER"}')`;
+    await assertSameAs(numbers.select({ s }), reference, `select ${s} as s from numbers`);
+  });
+
   await t.step("in a method call of age, which does not depend on today", async () => {
     const [day, years] = ["date '2020-01-01' + 100 * n", "year(day.age(date '2000-06-01'))"];
     await assertSameAs(

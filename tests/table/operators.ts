@@ -51,6 +51,7 @@ Deno.test("Table", async (t) => {
       [sales.select({ born: "timestamp '2020-01-01'" }).select({ n: "born.age()" }), /age would differ/],
       [sales.select({ s: "city collate nocase" }), /COLLATE/],
       [sales.select({ s: `from_json(to_json(city), '"VARCHAR COLLATE NOCASE"')` }), /equal by COLLATE/],
+      [sales.select({ s: `from_json(to_json(city), '{"a": ["TEXT\\ncollate\\tnocase"]}')` }), /by COLLATE/],
       [sales.select({ s: "columns('i.*')" }), /Name the columns/],
       [sales.select({ s: "#1" }), /Name the columns/],
       [sales.select({ s: "unnest({a: 1, b: 2})" }), /must give one column/],

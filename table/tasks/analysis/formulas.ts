@@ -24,6 +24,7 @@ export interface Tree {
   readonly order_bys?: { readonly orders: readonly unknown[] };
   readonly column_names?: readonly string[];
   readonly identifier?: string;
+  readonly literal?: { readonly text?: string };
   readonly children?: readonly Tree[];
   readonly partitions?: readonly Tree[];
 }
@@ -156,8 +157,12 @@ export function rewritten(tree: Tree, replace: (node: Tree) => Tree): Tree {
 
 /** Whether a call gives its strings a collation, which neither their type's name nor a piece would show. */
 function hasCollatedResult({ function_name = "", arguments: given = [] }: Tree): boolean {
-  return /^(?:json_transform|from_json)/i.test(function_name) &&
-    /\scollate\s/i.test(JSON.stringify(given.at(-1)));
+  if (!/^(?:json_transform|from_json)/i.test(function_name)) return false;
+  // The structure is JSON. Its keys are the names of fields, and its other strings are types.
+  const strings = [...nodesOf(given.at(-1))].flatMap(({ literal }) =>
+    literal?.text?.match(/"(?:[^"\\]|\\.)*"(?:\s*:)?/g) ?? []
+  );
+  return strings.some((text) => !text.endsWith(":") && /(?:\s|\\[nrt])collate\b/i.test(text));
 }
 
 /** Returns the number of arguments of a call. In `a.f(b)`, the column `a` is the first. */
