@@ -28,6 +28,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "protocol/framing/frames.ts FrameError",
     "protocol/msgpack/error.ts MsgpackError",
     "storage/requests.ts TransientError",
+    "table/tasks/analysis/analyse.ts RefusedMethod",
     "table/tasks/analysis/formulas.ts Refusal",
     "worker/executor/reschedule.ts InputsSkipped",
     "worker/registration/scheduler_connection.ts Restarted",
@@ -43,6 +44,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   ],
   "is sent, and arrives as a TaskError or an RpcError": [
     "formats/common/reader.ts BadFileError",
+    "protocol/messages/types/disk_full.ts DiskFullError",
     "protocol/messages/types/not_rerun.ts NotRerun",
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
