@@ -7,6 +7,7 @@ import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags/flags.ts";
 import { MANUAL_PAGES } from "./docs/manual_pages.ts";
+import { gateModules } from "./common/commit_sample.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./common/package.ts";
 import { toolFlags } from "./common/flags.ts";
 import { printLine, run, TIME_LIMIT } from "./common/run.ts";
@@ -218,7 +219,7 @@ async function selectModules(names: readonly string[], folders: string | undefin
   if (suites.length > 0 && selected.length === 0) {
     throw new Error(`The folders ${folders} have no tests of the suite ${suites.join(" or ")}`);
   }
-  return selected;
+  return folders === undefined ? gateModules(selected) : selected;
 }
 
 async function main(args: readonly string[]): Promise<number> {

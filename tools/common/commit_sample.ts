@@ -29,8 +29,28 @@ export function sampleOf<T>(items: readonly T[], oneIn: number, seed: number): T
  * @throws {RangeError} If `TEST_SAMPLE` is not a whole number, which would select nothing.
  */
 export function gateSample<T>(items: readonly T[], oneIn: number): readonly T[] {
+  const seed = gateSeed();
+  return seed === undefined ? items : sampleOf(items, oneIn, seed);
+}
+
+/** The folders with the slow test modules, which start clusters of processes. */
+const SLOW = /^tests\/(?:bag|cache|cli|cluster|failures|hosts|interop|journal|simulation|table)\//;
+/** The slow modules that every commit runs. */
+const ALWAYS: readonly string[] = ["tests/cluster/error_classes_test.ts", "tests/interop/rights.ts"];
+
+/**
+ * Leaves out every other slow test module, unless `seed` is undefined. The choice uses higher digits of the
+ * seed than {@linkcode gateSample} does, or a module would only ever run with half of its samples.
+ */
+export function gateModules(paths: readonly string[], seed: number | undefined = gateSeed()): string[] {
+  const slow = paths.filter((path) => SLOW.test(path) && !ALWAYS.includes(path));
+  const omitted = new Set(seed === undefined ? [] : sampleOf(slow, 2, Math.floor(seed / 4096)));
+  return paths.filter((path) => !omitted.has(path));
+}
+
+function gateSeed(): number | undefined {
   const seed = Deno.env.get("TEST_SAMPLE");
-  if (seed === undefined) return items;
+  if (seed === undefined) return undefined;
   if (!/^\d+$/.test(seed)) throw new RangeError(`TEST_SAMPLE must be a whole number, but is "${seed}"`);
-  return sampleOf(items, oneIn, Number(seed));
+  return Number(seed);
 }

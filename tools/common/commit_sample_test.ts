@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { commitSeed, sampleOf } from "./commit_sample.ts";
+import { commitSeed, gateModules, sampleOf } from "./commit_sample.ts";
 import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 
 Deno.test("sampleOf covers each item once over consecutive seeds", () => {
@@ -23,4 +23,13 @@ Deno.test("gateSample takes a sample only if TEST_SAMPLE is a number", async () 
   const { stdout, stderr } = await runToEnd({ command: programCommand(program, "--allow-env") });
   assertEquals(stdout, "0,1,2,3\n1,3\n");
   assertStringIncludes(stderr, 'TEST_SAMPLE must be a whole number, but is "abc"');
+});
+
+Deno.test("gateModules keeps all quick modules, and covers the slow ones in two samples", () => {
+  const [quick, slow] = [["tests/security/a_test.ts", "tests/interop/rights.ts"], [
+    "tests/table/a.ts",
+    "tests/cli/b_test.ts",
+  ]];
+  const samples = [0, 4096].map((seed) => gateModules([...quick, ...slow], seed));
+  assertEquals(samples, [[...quick, slow[1]], [...quick, slow[0]]]);
 });

@@ -1,5 +1,6 @@
 /** The common part of the suites that run `deno test` after a set-up of their own. */
 
+import { gateModules } from "../common/commit_sample.ts";
 import { checkoutFiles, root } from "../common/package.ts";
 import { printLine, run, TIME_LIMIT } from "../common/run.ts";
 import { closingLine, type Counts, denoCounts, none } from "../common/summary.ts";
@@ -18,7 +19,7 @@ export async function runSuiteModules(
   env: Readonly<Record<string, string>> = {},
   wrapper: readonly [] | readonly [string, ...string[]] = [],
 ): Promise<Counts> {
-  const modules = programModules(await checkoutFiles(), suite);
+  const modules = gateModules(programModules(await checkoutFiles(), suite));
   if (modules.length === 0) throw new Error(`The suite ${suite} has no test modules`);
   const command = [Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...modules] as const;
   const { code, output } = await run([...wrapper, ...command], {
