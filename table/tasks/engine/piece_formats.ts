@@ -21,9 +21,12 @@ export interface PieceFormat {
   divide(session: Session, query: string): Promise<Map<number, string>>;
 }
 
-/** A piece is read once and whole, so it gets only the encodings that cost less than they save. */
-const PARQUET_OPTIONS = "format parquet, compression zstd, compression_level 1, write_bloom_filter false, " +
-  "dictionary_size_limit 1000, row_group_size_bytes '8MiB'";
+/**
+ * A piece is read once and whole, so it gets only the encodings that cost less than they save. Version 2
+ * packs integers into bits, which is cheaper than leaving their zero bytes to ZSTD.
+ */
+const PARQUET_OPTIONS = "format parquet, parquet_version v2, compression zstd, compression_level 1, " +
+  "write_bloom_filter false, dictionary_size_limit 1000, row_group_size_bytes '8MiB'";
 
 const PARQUET: PieceFormat = {
   reader: "read_parquet",
