@@ -39,7 +39,17 @@ export {
   readParquet,
   type ReadParquetOptions,
 } from "./table/sources.ts";
-export { column, type Expression, type Sql, sql, type SqlScalar, type SqlValue } from "./table/sql.ts";
+export { query } from "./table/query.ts";
+export {
+  column,
+  decimal,
+  type Expression,
+  type Sql,
+  sql,
+  type SqlScalar,
+  type SqlTable,
+  type SqlValue,
+} from "./table/sql.ts";
 export {
   type JoinOptions,
   type PartitionOptions,

@@ -4,7 +4,7 @@ import { wrongArgument } from "../internal/errors.ts";
 import { either, listOf, oneOf, RECORD, type Validator } from "../internal/options/validators.ts";
 import { checkArgument } from "../runtime/options/options.ts";
 import type { FormulaOf } from "./plans.ts";
-import { EXPRESSION, type Expression, NAME, Sql } from "./sql.ts";
+import { EXPRESSION, type Expression, NAME, partsOf, Sql } from "./sql.ts";
 import type { Assignment, Direction } from "./tasks/common/contract.ts";
 
 /** Names of new columns, with their expressions. */
@@ -56,7 +56,9 @@ export function assignmentsOf(
     typeof one === "string" ? [[one]] : Object.entries(one)
   );
   return (formulaOf) =>
-    entries.map(([name, given]) => given === undefined ? { name } : { name, formula: formulaOf(given) });
+    entries.map(([name, given]) =>
+      given === undefined ? { name } : { name, formula: formulaOf(partsOf(given)) }
+    );
 }
 
 /** Returns the left and the right name of each key. */
@@ -79,7 +81,8 @@ export function termsOf(what: string, order: SortOrder): [string, Direction][] {
   );
 }
 
-function recordOf(wanted: string, parts: Validator, least: number): Validator {
+/** Returns the validator of a plain object that has at least `least` names, whose values `parts` accepts. */
+export function recordOf(wanted: string, parts: Validator, least: number): Validator {
   return {
     wanted,
     parts,

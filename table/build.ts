@@ -23,7 +23,7 @@ import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOf, lengthOf, sliceOf, type Stage, type Stages, type Stored, withClauses } from "./stages.ts";
 import { approximateInAll, comparedRows } from "./tasks/common/comparison.ts";
 import type { Derived, JoinKind, Work } from "./tasks/common/contract.ts";
-import { applied } from "./tasks/common/sql_text.ts";
+import { applied, withTables } from "./tasks/common/sql_text.ts";
 
 const MIB = 1024 * 1024;
 /** Small splits share a partition of up to this size, while at least this many partitions remain. */
@@ -84,6 +84,18 @@ async function stageOf(query: CheckedQuery, node: Node, inputs: readonly Stage[]
       return await readFiles(query, node, step);
     case "given":
       return await plan.build?.(stages, step.schema) as Stage;
+    case "query": {
+      const whole = inputs.map((stage) => gathered(stages, stage, name));
+      const all = whole.flatMap(({ branches }) => branches);
+      const branch = {
+        names: [name],
+        sql: withTables(all.map(({ sql }, i) => [step.tables[i] as string, sql]), step.sql),
+        formats: Object.assign({}, ...all.map(({ formats }) => formats)),
+        functions: all.flatMap(({ functions }) => functions),
+        partitions: [Object.assign({}, ...all.map(({ partitions }) => partitions[0]))],
+      };
+      return { branches: [branch], estimate: 0, owned: whole.flatMap(({ owned }) => owned) };
+    }
     case "rows":
       return withClauses(
         input,

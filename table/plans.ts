@@ -7,13 +7,13 @@ import type { Pack } from "../collection/tasks/contract.ts";
 import { toBytes } from "../collection/tasks/pieces.ts";
 import type { Source } from "../formats/common/format.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { type Expression, partsOf } from "./sql.ts";
+import { type SqlPart } from "./sql.ts";
 import { type Stage, Stages, tableTask } from "./stages.ts";
 import type { Derived, Formula, Operator, QueryNode, Schema, Step, Use } from "./tasks/common/contract.ts";
 import { RESERVED } from "./tasks/common/sql_text.ts";
 
 /** Gives the values of an expression their parameters in a query. */
-export type FormulaOf = (expression: Expression) => Formula;
+export type FormulaOf = (parts: readonly SqlPart[]) => Formula;
 
 /** How a Table is made. */
 export interface Plan {
@@ -23,7 +23,7 @@ export interface Plan {
   readonly inputs: readonly Plan[];
   /** The files that it reads, or else a function that returns its operator. */
   readonly origin: Source | ((formulaOf: FormulaOf) => Operator);
-  /** Without inputs: the option `pure` of its client. */
+  /** Unless a method has made it: the option `pure` of its client. */
   readonly pure?: boolean | undefined;
   /** The option `partitions`. */
   readonly partitions?: number | undefined;
@@ -59,7 +59,7 @@ export interface CheckedQuery {
 export async function checkQuery(job: Job, last: Plan, method: string, use: Use): Promise<CheckedQuery> {
   checkStepCount("Table", last);
   const uses = usesOf(last);
-  const origins = uses.filter(({ inputs }) => inputs.length === 0).map(({ plan }) => plan);
+  const origins = uses.map(({ plan }) => plan).filter((plan) => "pure" in plan);
   if (job.isCached && origins.some(({ pure }) => pure === undefined)) throw pureNotStated("a Table");
   const packs = await Promise.all(
     uses.map(async ({ plan: { origin } }) =>
@@ -69,10 +69,13 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
 
   const values: Record<string, unknown> = {};
   let count = 0;
-  const formulaOf: FormulaOf = (expression) => {
+  const formulaOf: FormulaOf = (parts) => {
     const parameters: string[] = [];
-    const texts = partsOf(expression).map((part) => {
+    const texts = parts.map((part) => {
       if (typeof part === "string") return part;
+      if ("table" in part) {
+        throw wrongArgument(`${method}: an expression can't read a Table. Use query or join`);
+      }
       const name = RESERVED + count++;
       values[name] = part.value;
       parameters.push(name);

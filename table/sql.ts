@@ -1,11 +1,11 @@
-/** The `sql` template, which passes values into the expressions of a Table. */
+/** The `sql` template, which passes values into expressions and statements. */
 
 import { wrongArgument } from "../internal/errors.ts";
 import { described } from "../internal/options/described.ts";
 import type { Validator } from "../internal/options/validators.ts";
 import { type InstantLike, isInstant } from "../internal/temporal.ts";
 import { checkArgument } from "../runtime/options/options.ts";
-import { identifier as quotedName } from "./tasks/common/sql_text.ts";
+import { DECIMAL_DIGITS_MAX, identifier as quotedName } from "./tasks/common/sql_text.ts";
 
 /**
  * A value that is not a list. A `Date` or a `Temporal.Instant` is a `TIMESTAMP`, or with nanoseconds a
@@ -13,14 +13,20 @@ import { identifier as quotedName } from "./tasks/common/sql_text.ts";
  */
 export type SqlScalar = string | number | bigint | boolean | Date | InstantLike | Uint8Array | null;
 
-/** What {@linkcode sql} takes: a value, a list of values of one type, or a part of an expression. */
-export type SqlValue = SqlScalar | readonly SqlScalar[] | Sql;
+/** A `Table`, as {@linkcode sql} takes it in a statement for `query`. */
+export interface SqlTable {
+  /** Tells a Table from other objects. */
+  readonly [Symbol.toStringTag]: "Table";
+}
+
+/** What {@linkcode sql} takes: a value, a list of values of one type, more SQL, or a Table. */
+export type SqlValue = SqlScalar | readonly SqlScalar[] | Sql | SqlTable;
 
 /** An expression in DuckDB's SQL, such as `"price * 2"`. To put a value into it, use {@linkcode sql}. */
 export type Expression = string | Sql;
 
-/** SQL text, or a value. */
-export type SqlPart = string | { readonly value: unknown };
+/** SQL text, a value or a Table. */
+export type SqlPart = string | { readonly value: unknown } | { readonly table: SqlTable };
 
 /** Returns the parts of an expression. */
 export let partsOf: (expression: Expression) => readonly SqlPart[];
@@ -56,7 +62,7 @@ export class Sql {
 
 /**
  * Returns an expression in which each value is a parameter, and so can never be taken for SQL. A nested `sql`
- * expression is put in as it is.
+ * expression is put in as it is. In a statement for `query`, a Table stands for its rows.
  *
  * ```ts
  * import { sql } from "jsr:@dask/distributed/table";
@@ -89,6 +95,29 @@ export function column(name: string): Sql {
   return newSql([quotedName(name)]);
 }
 
+/**
+ * Returns a parameter of the type `DECIMAL`, with exactly these digits. A plain `0.06` would be a `DOUBLE`.
+ *
+ * ```ts
+ * import { decimal, sql } from "jsr:@dask/distributed/table";
+ *
+ * const condition = sql`discount <= ${decimal("0.06")} + 0.01`;
+ * ```
+ *
+ * @throws {TypeError} Unless it has 1 to 38 digits, and besides them at most a sign and a point.
+ */
+export function decimal(digits: string | number | bigint): Sql {
+  const isPrimitive = ["string", "number", "bigint"].includes(typeof digits);
+  const [text, whole = "", fraction = ""] = isPrimitive && /^[+-]?(\d*)\.?(\d*)$/.exec(`${digits}`) || [];
+  const precision = whole.length + fraction.length;
+  if (precision === 0 || precision > DECIMAL_DIGITS_MAX) {
+    throw wrongArgument(
+      `decimal takes 1 to ${DECIMAL_DIGITS_MAX} digits, as in "-12.50", not ${described(digits)}`,
+    );
+  }
+  return newSql(["cast(", { value: text }, `as DECIMAL(${precision},${fraction.length}))`]);
+}
+
 /** Validator for the name of a column. */
 export const NAME: Validator = {
   wanted: "the name of a column",
@@ -101,12 +130,14 @@ export const EXPRESSION: Validator = {
   accepts: (value) => value instanceof Sql || isText(value),
 };
 
-function isText(value: unknown): boolean {
+/** Whether a value is a string that DuckDB can take. */
+export function isText(value: unknown): boolean {
   return typeof value === "string" && value.isWellFormed() && !value.includes("\0");
 }
 
 function partsOfValue(value: unknown): readonly SqlPart[] {
   if (value instanceof Sql) return partsOf(value);
+  if ((value as SqlTable | null)?.[Symbol.toStringTag] === "Table") return [{ table: value as SqlTable }];
   const items: readonly unknown[] = Array.isArray(value) ? Array.from(value) : [value];
   for (const item of items) {
     if (isScalar(item)) continue;

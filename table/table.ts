@@ -36,7 +36,7 @@ import { bagOf } from "./bags.ts";
 import { lastStage } from "./build.ts";
 import { type CheckedQuery, checkQuery, type Node, type Plan } from "./plans.ts";
 import { allRows, explanationOf, partitionRows, writerOf } from "./results.ts";
-import { EXPRESSION, type Expression, NAME } from "./sql.ts";
+import { EXPRESSION, type Expression, NAME, partsOf } from "./sql.ts";
 import type { Derived, JoinKind, Use } from "./tasks/common/contract.ts";
 import { sqlTypeOf } from "./tasks/common/sql_text.ts";
 
@@ -78,12 +78,14 @@ const ARGUMENTS = listOf("expressions", EXPRESSION, 0, 1000);
 const AS_TABLE: Use = { kind: "table" };
 const AS_OBJECTS: Use = { kind: "javascript" };
 
-/** Creates a Table that is not made from another. */
-export let newTable: (submitter: Submitter, plan: Omit<Plan, "inputs" | "pure">) => Table;
+/** Creates a Table that no method of another has made. */
+export let newTable: (submitter: Submitter, plan: Omit<Plan, "inputs" | "pure"> & Partial<Plan>) => Table;
+/** Returns how a Table is made. */
+export let planOf: (table: Table) => Plan;
 
 /**
  * Rows with typed columns, in partitions, which workers process with DuckDB. Make one with `readParquet`,
- * `readCsv`, `readNdjson` or `fromBag`.
+ * `readCsv`, `readNdjson`, `fromBag` or `query`.
  *
  * Methods that return a Table only describe work. The others run a job, which first checks all expressions,
  * and rejects with a `TypeError` if one is wrong or would act by partition. The result is that of one DuckDB.
@@ -112,14 +114,23 @@ export class Table implements AsyncIterable<Row> {
   static {
     newTable = (submitter, plan) => {
       const [, { pure }] = withoutOptions(submitter, ["pure"]);
-      return new Table(submitter, { ...plan, inputs: [], pure });
+      return new Table(submitter, { inputs: [], ...plan, pure });
     };
+    planOf = (table) => table.#plan;
+  }
+
+  /** Tells a Table from other objects. */
+  get [Symbol.toStringTag](): "Table" {
+    return "Table";
   }
 
   /** Keeps the rows for which `condition` is true. */
   filter(condition: Expression): Table {
     checkArgument("Table.filter", "condition", condition, EXPRESSION);
-    return this.#then("filter", (formulaOf) => ({ kind: "filter", condition: formulaOf(condition) }));
+    return this.#then(
+      "filter",
+      (formulaOf) => ({ kind: "filter", condition: formulaOf(partsOf(condition)) }),
+    );
   }
 
   /**
@@ -174,7 +185,7 @@ export class Table implements AsyncIterable<Row> {
     const derived = { type: declared, fn: fixedValue(fn, Table.prototype.derive) as Derived["fn"] };
     return this.#then(
       "derive",
-      (formulaOf) => ({ kind: "derive", column, inputs: expressions.map(formulaOf) }),
+      (formulaOf) => ({ kind: "derive", column, inputs: expressions.map(partsOf).map(formulaOf) }),
       { derived },
     );
   }
@@ -427,7 +438,8 @@ export class Table implements AsyncIterable<Row> {
 
 adviseAgainstSending(Table.prototype, "a Table is not a value; join it, or pass the result of its toArray()");
 
-const TABLE: Validator = {
+/** Validator for a Table. */
+export const TABLE: Validator = {
   wanted: "a Table, such as readParquet(client, path)",
   accepts: (value) => value instanceof Table,
 };

@@ -30,7 +30,7 @@ async function attempt(session: Session, pass: Pass, input: PassInput, inputs: I
   for (const [name, format] of Object.entries(pass.formats)) {
     views.push(`${name} as not materialized (${await inputs.query(format, input.data[name] ?? [])})`);
   }
-  const query = `with ${views.join(", ")} ${pass.sql}`;
+  const query = views.length === 0 ? pass.sql : `with ${views.join(", ")} ${pass.sql}`;
   const end = () => endPass(session, query, pass, input, inputs.skipped);
   const [{ result, summaries }, checksum] = await withFunctions(session, pass.functions, end)
     .finally(() => inputs.checkFiles());

@@ -17,7 +17,8 @@ import { checkAggregate } from "./aggregates.ts";
 import { approximateColumns } from "./approximate.ts";
 import { type Checked, checkNames, columnsNamed, type Condition, describe, plainNames } from "./checked.ts";
 import { checkConcat, checkJoin, checkLimit } from "./combinations.ts";
-import { Refusal } from "./formulas.ts";
+import { Refusal } from "../statements/syntax.ts";
+import { checkStatement } from "./statement.ts";
 import { checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
 import { checkSort } from "./sorting.ts";
 import { checkFiles } from "./sources.ts";
@@ -139,6 +140,8 @@ async function check(
       return await checkSort(session, operator, input);
     case "limit":
       return checkLimit(operator, input);
+    case "query":
+      return await checkStatement(session, operator, inputs);
     case "concat":
       return await checkConcat(session, inputs);
   }

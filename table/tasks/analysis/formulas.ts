@@ -8,8 +8,9 @@ import type { Formula, Schema } from "../common/contract.ts";
 import { columnOf, folded, literal, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
 
-/** A query can't run. The message says why. */
-export class Refusal extends Error {}
+import { Refusal } from "../statements/syntax.ts";
+
+export { Refusal };
 
 /** An expression in DuckDB's syntax tree. It has more properties than these. */
 export interface Tree {

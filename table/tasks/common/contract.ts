@@ -54,7 +54,9 @@ export type Operator =
     readonly limit?: number;
   }
   | { readonly kind: "limit"; readonly count: number }
-  | { readonly kind: "concat" };
+  | { readonly kind: "concat" }
+  /** `tables` has the folded name of each input. */
+  | { readonly kind: "query"; readonly statement: Formula; readonly tables: readonly string[] };
 
 /** An operator in a query. */
 export interface QueryNode {
@@ -85,6 +87,7 @@ export type Work =
   /** `packs` has the positions of the packs to read, and `share` about how much of their bytes is read. */
   | { readonly kind: "files"; readonly packs: readonly number[]; readonly share: number }
   | { readonly kind: "given" }
+  | { readonly kind: "query"; readonly tables: readonly string[]; readonly sql: string }
   | { readonly kind: "rows"; readonly clause: Clause; readonly call?: Call }
   | {
     readonly kind: "groups";

@@ -87,6 +87,15 @@ export function joined(left: string, how: JoinKind, right: string, clause: Claus
   return `from (${left}) as ${SIDES[0]} ${how} join (${right}) as ${SIDES[1]} ${clause}`;
 }
 
+/** Returns a query in which each of these names stands for the rows of another query. */
+export function withTables(
+  tables: readonly (readonly [name: string, query: string])[],
+  query: string,
+): string {
+  const views = tables.map(([name, rows]) => `${identifier(name)} as not materialized (${rows})`);
+  return views.length === 0 ? `from (${query})` : `from (with ${views.join(", ")} from (${query}))`;
+}
+
 /** Returns a query that has these columns, and no rows. */
 export function emptyQuery(schema: Schema): string {
   return `${select(schema.map(({ name, type }) => named(`null::${type}`, name)))} limit 0`;
