@@ -9,7 +9,7 @@ import { setCommandName } from "./program/command_name.ts";
 import { UsageError } from "./flags/flags.ts";
 import { printText, runProgram, runRole, VERSION } from "./program/run_as_process.ts";
 
-/** A subcommand that sets up a cluster, or needs the code of its roles, which the client does not load. */
+/** A subcommand that sets up a cluster, or needs code that the client does not load, such as its roles. */
 interface SetupCommand {
   /** One line for `--help`. */
   readonly about: string;
@@ -35,6 +35,10 @@ const SETUP_COMMANDS: Readonly<Record<string, SetupCommand>> = {
     about: "Starts workers.",
     run: (args) =>
       runRole("worker", async (_, stop) => (await import("./worker.ts")).startWorkers(args, stop)),
+  },
+  sql: {
+    about: "Runs an SQL query on files, here or on a cluster.",
+    run: (args) => runProgram("client", async () => (await import("./commands/sql/sql.ts")).runSql(args)),
   },
   token: {
     about: "Creates a token with which workers join.",

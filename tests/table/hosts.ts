@@ -63,4 +63,13 @@ Deno.test("A Table runs on hosts with private disks", { ignore: !HAS_NAMESPACES 
   assertEquals(columns, { id: "DOUBLE", k: "DOUBLE" });
   assertMatch(unshared, /^NOT_SHARED: Cannot read/);
   assertMatch(scattered, /^NOT_SHARED: Cannot write/);
+
+  const sql =
+    `${deno} ${checkout}dask.ts sql --config ${disk}/shared/certs/client.yaml "select max(id) from t"`;
+  assertMatch((await head.run(`${sql} --table t=${disk}/shared/out`)).stdout, /\n *3999\.0\n$/);
+  head.write("home/own.csv", "id\n1\n");
+  assertMatch(
+    (await head.run(`${sql} --table t=own.csv 2>&1 || echo $?`)).stdout,
+    /^dask: .*own\.csv.*\n1\n$/,
+  );
 });
