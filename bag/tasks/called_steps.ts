@@ -12,7 +12,7 @@ import { hashOf } from "./keys.ts";
 import type { Batches, FunctionStep, StepSettings } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { checkRows } from "./returned_rows.ts";
-import type { RowCounter } from "./row_counter.ts";
+import type { RowCounter } from "../../collection/tasks/row_counter.ts";
 import { blameRow, bytesOf } from "./row_errors.ts";
 
 /** The rows of one call: a batch, or a single row. */

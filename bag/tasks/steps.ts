@@ -12,7 +12,7 @@ import { calledStep } from "./called_steps.ts";
 import type { Batches, PassSettings, Step, StepSettings, UserFunction } from "./pass.ts";
 import type { PassContext } from "./pass_context.ts";
 import { checkRows } from "./returned_rows.ts";
-import type { RowCounter, StepCounter } from "./row_counter.ts";
+import type { RowCounter, StepCounter } from "../../collection/tasks/row_counter.ts";
 import { blameRow } from "./row_errors.ts";
 import { groupsIn, pairs } from "./starts.ts";
 

@@ -10,7 +10,7 @@ import { mergeAggregates } from "./aggregates.ts";
 import { endRows } from "./ends.ts";
 import type { Aggregate, Pass, PassInput, PassSettings } from "./pass.ts";
 import { type BagOutput, PassContext } from "./pass_context.ts";
-import { RowCounter } from "./row_counter.ts";
+import { RowCounter } from "../../collection/tasks/row_counter.ts";
 import { startRows } from "./starts.ts";
 import { applySteps } from "./steps.ts";
 

@@ -88,9 +88,10 @@ function stepTable(steps: readonly StepTotals[]): string {
     name,
     done,
     failed,
+    runText(seconds),
     seconds > 0 ? rateText(done / seconds) : "-",
   ]);
-  return table(["step", "rows done", "rows failed", "rate"], rows);
+  return table(["step", "rows done", "rows failed", "time", "rate"], rows);
 }
 
 function functionTable(functions: readonly FunctionTotals[]): string {

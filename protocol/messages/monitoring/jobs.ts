@@ -42,7 +42,7 @@ export interface FunctionTotals extends TaskCounts {
 
 /** The rows of one step, in some span of time. */
 export interface StepRows {
-  /** Name of the step's function. An inline function has its file and line. */
+  /** Name of the step's function, or of a Table's stage. An inline function has its file and line. */
   readonly name: string;
   /** Number of rows for which the function has succeeded. */
   readonly done: number;
@@ -50,7 +50,7 @@ export interface StepRows {
   readonly failed: number;
 }
 
-/** The rows of one step of a job's Bags. Rows that come from a cache are not counted. */
+/** The rows of a step of a Bag, or of a stage of a Table. Rows that come from a cache are not counted. */
 export interface StepTotals extends StepRows {
   /** Seconds in which at least one task ran the step. */
   readonly seconds: number;
@@ -106,7 +106,7 @@ export interface JobSummary {
   readonly exitCode: number | null;
   /** The sums over all functions. */
   readonly tasks: TaskCounts;
-  /** The rows of the steps of its Bags, in the order in which they began. */
+  /** The rows of the steps of its Bags and the stages of its Tables, in the order in which they began. */
   readonly steps: readonly StepTotals[];
 }
 

@@ -2373,7 +2373,7 @@ function show(text, style = "") {
 export const PROGRESS_JS: string = `/** Shows the task counts of a job, or of one of its functions, in the same way in every view. */
 
 import { href } from "./route.js";
-import { counted, createElement, number } from "./tools.js";
+import { counted, createElement, number, seconds } from "./tools.js";
 import { link, table } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/jobs.ts").TaskCounts} TaskCounts */
@@ -2444,17 +2444,17 @@ export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
 }
 
 /**
- * Returns a table of the rows that the steps of a job's Bags have handled.
+ * Returns a table of the rows and time of the steps of a job's Bags, and of the stages of its Tables.
  *
  * @param {readonly StepTotals[]} steps
  */
 export function stepTable(steps) {
-  const rows = steps.map(({ name, done, failed, seconds }) => {
-    const rate = done / seconds;
-    const perSecond = seconds === 0 ? "" : rate < 10 ? rate.toFixed(2) : number(Math.round(rate));
-    return [name, number(done), number(failed), perSecond];
+  const rows = steps.map(({ name, done, failed, seconds: time }) => {
+    const rate = done / time;
+    const perSecond = time === 0 ? "" : rate < 10 ? rate.toFixed(2) : number(Math.round(rate));
+    return [name, number(done), number(failed), seconds(time), perSecond];
   });
-  return table("Rows by step", ["Step", "Rows done", "Rows failed", "Rows a second"], rows);
+  return table("Rows by step", ["Step", "Rows done", "Rows failed", "Time", "Rows a second"], rows);
 }
 `;
 

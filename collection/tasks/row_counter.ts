@@ -50,6 +50,7 @@ export class RowCounter implements Disposable {
   readonly #run = crypto.randomUUID();
   readonly #steps: StepCounter[] = [];
   #reportedAt = performance.now();
+  #timer: ReturnType<typeof setInterval> | undefined;
 
   /** Returns the counter of a new step. */
   step(name: string): StepCounter {
@@ -58,13 +59,22 @@ export class RowCounter implements Disposable {
     return step;
   }
 
+  /**
+   * Like {@linkcode step}, for one whose rows are known only at its end. It reports regularly without them,
+   * because the scheduler can tell only from short reports which tasks have run at the same time.
+   */
+  timedStep(name: string): StepCounter {
+    this.#timer ??= setInterval(() => this.#report(), REPORT_MS);
+    return this.step(name);
+  }
+
   /** Reports the new rows, unless the last report was just sent. */
   reportIfDue(): void {
     if (performance.now() - this.#reportedAt >= REPORT_MS) this.#report();
   }
 
   #report(): void {
-    if (this.#steps.every(({ done, failed }) => done + failed === 0)) return;
+    if (this.#timer === undefined && this.#steps.every(({ done, failed }) => done + failed === 0)) return;
     const now = performance.now();
     const steps = this.#steps.map(({ name, done, failed }) => ({ name, done, failed }));
     const seconds = Math.max(now - this.#reportedAt, 0) / 1000;
@@ -74,6 +84,7 @@ export class RowCounter implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    clearInterval(this.#timer);
     this.#report();
   }
 }
