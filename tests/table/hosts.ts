@@ -1,6 +1,6 @@
 /** Tables on hosts with private disks: pieces travel over the network, and only shared files are used. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { cpSync } from "node:fs";
 import { checkoutFiles, root } from "../../tools/common/package.ts";
 import { HAS_NAMESPACES, Hosts } from "../support/hosts/hosts.ts";
@@ -68,8 +68,6 @@ Deno.test("A Table runs on hosts with private disks", { ignore: !HAS_NAMESPACES 
     `${deno} ${checkout}dask.ts sql --config ${disk}/shared/certs/client.yaml "select max(id) from t"`;
   assertMatch((await head.run(`${sql} --table t=${disk}/shared/out`)).stdout, /\n *3999\.0\n$/);
   head.write("home/own.csv", "id\n1\n");
-  assertMatch(
-    (await head.run(`${sql} --table t=own.csv 2>&1 || echo $?`)).stdout,
-    /^dask: .*own\.csv.*\n1\n$/,
-  );
+  const error = await assertRejects(() => head.run(`${sql} --table t=own.csv`), Error);
+  assertMatch(error.message, /ended with 1:\ndask: Cannot read own\.csv: .* but not for workers/);
 });
