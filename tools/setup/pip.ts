@@ -1,4 +1,4 @@
-/** Installs a program from PyPI into the user's cache, at an exact version. */
+/** Installs packages from PyPI into the user's cache, at an exact version. */
 
 import { cacheFolder } from "./cache_folder.ts";
 import { run } from "../common/run.ts";
@@ -13,8 +13,18 @@ export async function pipProgram(name: string, version: string): Promise<string>
   const program = `${folder}/bin/${name}`;
   const installed = await run([program, "--version"], { quiet: true }).catch(() => undefined);
   if (installed?.code === 0) return program;
-  const install = ["install", "--upgrade", "--only-binary=:all:", "--target", folder, `${name}==${version}`];
-  const { code, output } = await run(["python3", "-m", "pip", ...install], { quiet: true, limit: 5 });
-  if (code !== 0) throw new Error(`pip cannot install ${name} ${version}:\n${output}`);
+  await pipInstall(name, version, folder);
   return program;
+}
+
+/**
+ * Installs a package into `folder`, without its dependencies.
+ *
+ * @throws {Error} If pip fails.
+ */
+export async function pipInstall(name: string, version: string, folder: string): Promise<void> {
+  const options = ["--upgrade", "--no-deps", "--only-binary=:all:", "--target", folder];
+  const command = ["python3", "-m", "pip", "install", ...options, `${name}==${version}`] as const;
+  const { code, output } = await run(command, { quiet: true, limit: 5 });
+  if (code !== 0) throw new Error(`pip cannot install ${name} ${version}:\n${output}`);
 }

@@ -39,7 +39,10 @@ export const PROGRAM_SUITES = {
   runtimes: program("tools/suites/runtimes.ts", "Clients on Node and Bun"),
   seeds: program("tools/suites/seeds.ts", "Simulated clusters, with the seeds that `integration` leaves out"),
   slurm: program("tools/suites/slurm.ts", "SlurmCluster on a real Slurm, in namespaces; needs root"),
-  table: program("tools/suites/table.ts", "Tables, compared with one DuckDB; downloads it, and tpchgen-cli"),
+  table: program(
+    "tools/suites/table.ts",
+    "Tables, compared with one DuckDB; downloads it, and TPC's generators",
+  ),
 } as const;
 
 /**

@@ -1,6 +1,6 @@
 /** One DuckDB in the test's own process, and the comparison of a Table's rows with those that it gives. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import type { Row, Table } from "../../../table.ts";
 import { type Chunk, DUCKDB, type Vector } from "../../../table/tasks/engine/duckdb.ts";
 
@@ -60,14 +60,26 @@ export function assertSameRows(
   { isOrdered = false, message = "" } = {},
 ): void {
   assertEquals(actual.length, expected.length, `The number of rows. ${message}`);
+  assertRowsAmong(actual, expected, { isOrdered, message });
+}
+
+/** Asserts that each row of `actual` has a row of its own in `expected`. */
+export function assertRowsAmong(
+  actual: readonly Row[],
+  expected: readonly Row[],
+  { isOrdered = false, message = "" } = {},
+): void {
   const unmatched = Map.groupBy(expected, exactPart);
   for (const [i, row] of actual.entries()) {
     const candidates = isOrdered ? expected.slice(i, i + 1) : unmatched.get(exactPart(row)) ?? [];
     const index = candidates.findLastIndex((other) => isClose(row, other));
-    assert(
-      index >= 0,
-      `Row ${i}, ${Deno.inspect(row)}, is not like ${Deno.inspect(candidates[0] ?? expected[i])}. ${message}`,
-    );
+    if (index < 0) {
+      throw new Error(
+        `Row ${i}, ${Deno.inspect(row)}, is not like ${
+          Deno.inspect(candidates[0] ?? expected[i])
+        }. ${message}`,
+      );
+    }
     candidates.splice(index, 1);
   }
 }
