@@ -52,6 +52,8 @@ export interface ClusterOptions {
   readonly tables?: boolean;
   /** Path of the scheduler's journal; only for this package. Default: no journal. */
   readonly journal?: string;
+  /** Path at which the scheduler records its events; only for this package. Default: no recording. */
+  readonly record?: string;
   /** Whether to start the processes with V8's inspector; only for this package. */
   readonly inspect?: boolean;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
@@ -110,8 +112,10 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     ...inspect ? [inspectFlag] : [],
     ...rolePermissions,
   ] as const;
-  const { memory, journal } = options;
-  const schedulerFlags = journal === undefined ? [] : [`--allow-write=${dirname(journal)}`];
+  const { memory, journal, record } = options;
+  const schedulerFlags = [journal, record].filter((path) => path !== undefined).map((path) =>
+    `--allow-write=${dirname(path)}`
+  );
   const workerFlags = [
     ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
     ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
@@ -136,6 +140,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const scheduler = start("scheduler", first, [
       ...["--host", first.host, "--port", port, "--protocol", protocol],
       ...journal === undefined ? [] : ["--journal", journal],
+      ...record === undefined ? [] : ["--record", record],
     ]);
     const address = await schedulerAddress(scheduler);
     return { scheduler, address };

@@ -25,7 +25,7 @@ const HEADLINES: readonly Headline[] = [
   ofPeers("10,000 trivial tasks on a warm cluster", RATE),
   ofPeers("One task, median latency", LATENCY),
   ofRow("Bag: sums by key of 4 million rows of NDJSON", "bag", "`reduceBy`, NDJSON", "Dask Bag"),
-  ofRow("Table: TPC-H query 3, scale 1", "table", "TPC-H Q3", "Dask DataFrame", "Table"),
+  ofRow("SQL: the 22 queries of TPC-H, scale 1", "tpch", "scale 1,", "Dask DataFrame"),
   ofRow("Table: sums by key of 4 million rows of CSV", "table", "sum by key, CSV", "Dask DataFrame", "Table"),
   ofRow("100 pipelines of 8 MB arrays (NumPy in Dask)", "idioms", "100 array pipelines (", "Python Dask"),
   ofRow("200 joins with a shared table of objects", "idioms", "200 joins", "Python Dask"),

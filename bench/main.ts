@@ -37,6 +37,9 @@ export const BENCHMARKS = {
     "A join of ten times the workers' memory, with a killed worker",
     ["--no-lock"],
   ),
+  tpch: program("bench/tpch/main.ts", "The 22 statements of TPC-H, compared with Dask, Daft and DuckDB", [
+    "--no-lock",
+  ]),
   network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
   relay: program("bench/relay.ts", "Transfers from a worker without an open port, compared with direct ones"),
   compare: program(
@@ -62,6 +65,7 @@ const MANUAL: readonly (readonly [name: keyof typeof BENCHMARKS, ...options: str
   ["transfers", "--rounds", "3"],
   ["bag"],
   ["table"],
+  ["tpch"],
   ["jobs"],
   ["journal"],
   ["relay", "--rounds", "3"],
@@ -84,7 +88,9 @@ async function measureAll(args: readonly string[]): Promise<number> {
     if (await runSubcommand(BENCHMARKS[name], [...options, "--write"]) !== 0) failed.push(name);
   }
   await writeHeadlines();
-  if (failed.length > 0) printLine(`These failed, and still have their old figures: ${failed.join(", ")}`);
+  if (failed.length > 0) {
+    printLine(`These failed, and may still have their old figures: ${failed.join(", ")}`);
+  }
   return failed.length > 0 ? 1 : 0;
 }
 
@@ -93,7 +99,7 @@ if (import.meta.main) {
     task: "bench",
     summary:
       "Without a name, measures all figures of docs/performance.md and README.md, and writes them there.\n" +
-      "That installs the other systems, and takes about 40 minutes on two cores.\n" +
+      "That installs the other systems, and takes about 50 minutes on two cores.\n" +
       "`deno task bench NAME --help` lists the options of a benchmark.",
     subcommands: BENCHMARKS,
     runDefault: measureAll,

@@ -11,9 +11,6 @@ import { Client } from "../../mod.ts";
 import { readCsv, readNdjson, readParquet, type Row, type Table } from "../../table.ts";
 import { DUCKDB } from "../../table/tasks/engine/duckdb.ts";
 import { assertSameRows, openReference } from "../../tests/support/table/reference.ts";
-import { viewTpch, writeTpch } from "../../tests/support/table/tpch_data.ts";
-import { TPCH_SQL } from "../../tests/support/table/tpch_sql.ts";
-import { readTpch, TPCH_QUERIES } from "../../tests/support/table/tpch_tables.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
@@ -27,7 +24,7 @@ const columns = { city: "string", amount: "number" } as const;
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Measured rounds of each job [3]" },
-  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, q1, q3 and url" },
+  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet and url" },
   data: { type: "string", value: "FOLDER", help: "An absolute path at which to keep the data between runs" },
   dask: { type: "boolean", help: "Measure Dask too [on]" },
   write: WRITE_FLAG,
@@ -38,8 +35,7 @@ await using certificates = await makeCertificates();
 const folder = text["data"] ?? `${certificates.folder}/data`;
 using duckdb = await openReference(2);
 duckdb.define("host_of", hostOf);
-if (!existsSync(`${folder}/floats/lineitem`)) await writeData();
-await viewTpch(`${folder}/tpch`, duckdb);
+if (!existsSync(`${folder}/sales.parquet`)) await writeData();
 
 const python = await pythonWithDask();
 const memory = { limit: "4GiB", folder: certificates.folder };
@@ -53,7 +49,6 @@ const sumBy = (key: string, table: Table) =>
 const sumInSql = (key: string, rows: string) =>
   `select ${key}, sum(amount) as total from ${rows} group by 1 order by 1`;
 const sales = (extension: string) => `${folder}/sales.${extension}`;
-const tpch = readTpch(client, `${folder}/tpch`);
 
 /** Each job with its description, its Table and its SQL. */
 const JOBS: readonly (readonly [name: string, title: string, table: Table, query: string])[] = [
@@ -75,8 +70,6 @@ const JOBS: readonly (readonly [name: string, title: string, table: Table, query
     sumBy("city", readParquet(client, sales("parquet"))),
     sumInSql("city", `'${sales("parquet")}'`),
   ],
-  ["q1", "TPC-H Q1, scale 1", await TPCH_QUERIES[1]?.(tpch) as Table, TPCH_SQL[1] as string],
-  ["q3", "TPC-H Q3, scale 1", await TPCH_QUERIES[3]?.(tpch) as Table, TPCH_SQL[3] as string],
   [
     "url",
     "`new URL` on a million rows, then a sum",
@@ -133,34 +126,14 @@ function medianOf({ seconds }: Measured): number {
 
 /** Returns rows in the form in which pandas prints them. */
 function asJson(rows: readonly Row[]): Row[] {
-  const plain = (value: unknown) =>
-    value instanceof Date
-      ? value.toISOString().slice(0, -1)
-      : typeof value === "bigint"
-      ? Number(value)
-      : value;
+  const plain = (value: unknown) => typeof value === "bigint" ? Number(value) : value;
   return rows.map((row) =>
     Object.fromEntries(Object.entries(row).map(([name, value]) => [name, plain(value)]))
   );
 }
 
 async function writeData(): Promise<void> {
-  await Deno.mkdir(`${folder}/floats`, { recursive: true });
+  await Deno.mkdir(folder, { recursive: true });
   for (const format of ["csv", "ndjson"] as const) await writeSales(`${folder}/sales`, format, ROWS);
   await duckdb.rows(`copy (from '${folder}/sales.csv') to '${folder}/sales.parquet'`);
-  await writeTpch(`${folder}/tpch`, 1, 8);
-  for (const name of ["customer", "orders", "lineitem"]) {
-    const items = (await duckdb.rows(`describe '${folder}/tpch/${name}/*.parquet'`)).map(
-      ({ column_name, column_type }) => {
-        const type = String(column_type).replace(/^DECIMAL.*/, "DOUBLE").replace("DATE", "TIMESTAMP");
-        return `${column_name}::${type} as ${column_name}`;
-      },
-    );
-    await Deno.mkdir(`${folder}/floats/${name}`);
-    for (const { name: file } of Deno.readDirSync(`${folder}/tpch/${name}`)) {
-      await duckdb.rows(
-        `copy (select ${items} from '${folder}/tpch/${name}/${file}') to '${folder}/floats/${name}/${file}'`,
-      );
-    }
-  }
 }

@@ -23,6 +23,18 @@ export function cpuSeconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS;
 }
 
+/** Returns the id of a process, and those of its children. */
+export function family(pid: number): number[] {
+  const lists = [...Deno.readDirSync(`/proc/${pid}/task`)].map(({ name }) => {
+    try {
+      return Deno.readTextFileSync(`/proc/${pid}/task/${name}/children`);
+    } catch {
+      return ""; // the thread has ended
+    }
+  });
+  return [pid, ...lists.join(" ").split(" ").filter(Boolean).map(Number)];
+}
+
 /** Whether a thread of the process runs, or would if there were a core for it. */
 function isBusy(pid: number): boolean {
   for (const { name } of Deno.readDirSync(`/proc/${pid}/task`)) {

@@ -8,6 +8,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, type Future, Nanny, Scheduler, Security, wait } from "../../../mod.ts";
 import { codeOf, messageOf } from "../../../internal/errors.ts";
 import { printLine } from "../../../tools/common/run.ts";
+import { family } from "../cpu.ts";
 import { Folder } from "../files/files.ts";
 import { statusBytes } from "../processes.ts";
 import { BAG_FILES, BAG_JOBS } from "./memory_sweep_bags.ts";
@@ -70,18 +71,6 @@ function checksum(count: number, piece: number): number {
   let total = 0;
   for (let i = 0; i < count; i++) total += piece * (i % 251 + 1);
   return total;
-}
-
-/** Returns the id of a process, and those of its children. */
-function family(pid: number): number[] {
-  const lists = [...Deno.readDirSync(`/proc/${pid}/task`)].map(({ name }) => {
-    try {
-      return Deno.readTextFileSync(`/proc/${pid}/task/${name}/children`);
-    } catch {
-      return ""; // the thread has ended
-    }
-  });
-  return [pid, ...lists.join(" ").split(" ").filter(Boolean).map(Number)];
 }
 
 function printFailure(name: string, error: unknown): void {
