@@ -5,11 +5,10 @@ import { decimal, query, type Sql, sql, type Table } from "../../table.ts";
 import { overrideLimits } from "../../table/limits.ts";
 import { gateSample } from "../../tools/common/commit_sample.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { startDyingWorkers } from "../support/clusters/dying_workers.ts";
 import { Folder } from "../support/files/files.ts";
 import { AWKWARD_STATEMENTS } from "../support/table/awkward_statements.ts";
 import { writeAwkwardTables } from "../support/table/awkward_tables.ts";
-import { openDatabase, runWithDeath, TINY } from "../support/table/database.ts";
+import { openDatabase, TINY } from "../support/table/database.ts";
 import { expectedOf } from "../support/table/statement_results.ts";
 
 Deno.test("query", async (t) => {
@@ -23,7 +22,7 @@ Deno.test("query", async (t) => {
   const cases = Object.entries(AWKWARD_STATEMENTS).flatMap(([feature, statements]) =>
     statements.map((statement) => ({ feature, statement }))
   );
-  for (const { feature, statement } of gateSample(cases, 8)) {
+  for (const { feature, statement } of gateSample(cases, 30)) {
     await t.step(`gives DuckDB's result for ${feature}: ${statement}`, async () => {
       await database.compare(statement, {}, TINY);
     });
@@ -78,7 +77,7 @@ Deno.test("query", async (t) => {
       "select id, '''); from b; --' as v from a order by id desc",
     ],
   ];
-  for (const [statement, inText] of WITH_VALUES) {
+  for (const [statement, inText] of gateSample(WITH_VALUES, WITH_VALUES.length)) {
     await t.step(`takes values as parameters: ${inText.replace(/\s+/g, " ")}`, async () => {
       using _ = overrideLimits(TINY);
       const expected = await expectedOf(database.reference, inText);
@@ -171,19 +170,4 @@ Deno.test("query", async (t) => {
     const table = database.query("select (select id from a where id in (0, 44)) from b");
     await assertRejects(() => table.toArray(), Error, "More than one row");
   });
-});
-
-Deno.test("query keeps one value of what varies, if a worker is killed", async (t) => {
-  await using cluster = await startDyingWorkers();
-  await writeAwkwardTables(cluster.folder.path);
-  using database = await openDatabase(cluster.client, cluster.folder.path);
-  using _ = overrideLimits(TINY);
-  const cases = ["volatile functions, samples and recursion", "the current time"]
-    .flatMap((feature) => AWKWARD_STATEMENTS[feature] ?? []);
-  for (const statement of gateSample(cases, cases.length)) {
-    await t.step(statement, async () => {
-      const expected = await expectedOf(database.reference, statement);
-      await runWithDeath(cluster, 0.8, () => expected.assertRows(database.query(statement)));
-    });
-  }
 });

@@ -90,6 +90,7 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select g, (select count(*) from b where b.g = a.g) from a group by g
     having count(*) > (select count(*) from c where c.g = a.g)
   select id from a order by (select count(*) from b where b.k = a.k), id limit 7
+  select count(*) from (select id, (select max(id) from b where b.g = a.n) as unused from a)
   select id, (select max(id) from b), (select id from nothing) from a
   select id, array(select id from c where c.k = a.k order by id) from a
   select a.id, x.top from a, lateral (select max(id) as top from b where b.k = a.k) x
@@ -231,7 +232,8 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   "names": lines(`
   select id, id, a.id as "ID", id + 1 from a
   select * from a join b on a.id = b.id
-  select a from a where id < 3
+  select a::varchar from a where id < 3
+  select x from (select id, s, d from a) x join c using (id)
   select x.k from (select {k: id} as x, k from a)
   select x.k, c.id from (select {k: id} as x, k from a) join c on x.k = c.k
   select #1, #3 from a where #2 = 1

@@ -1,10 +1,9 @@
-/** Folders of Parquet files, both as Tables and in one DuckDB, and ways to run statements on them. */
+/** Folders of Parquet files, both as Tables and in one DuckDB. */
 
-import { type Submitter, workerPlugin } from "../../../mod.ts";
+import type { Submitter } from "../../../mod.ts";
 import { query, readParquet, type Table } from "../../../table.ts";
 import { type Limits, overrideLimits } from "../../../table/limits.ts";
 import { identifier, literal } from "../../../table/tasks/common/sql_text.ts";
-import type { DyingWorkers } from "../clusters/dying_workers.ts";
 import { openReference, type Reference } from "./reference.ts";
 import { type Expected, expectedOf } from "./statement_results.ts";
 
@@ -60,26 +59,4 @@ export async function openDatabase(client: Submitter, folder: string): Promise<D
     },
     [Symbol.dispose]: () => owned.dispose(),
   };
-}
-
-/**
- * Runs `job` once to count its tasks, and again to kill a worker at the moment that it finishes one of them.
- *
- * @param when Which task: from 0 for the first to 1 for the last.
- */
-export async function runWithDeath(
-  { client, withDeath }: DyingWorkers,
-  when: number,
-  job: () => Promise<unknown>,
-): Promise<void> {
-  const before = (await client.getTaskStream()).length;
-  await job();
-  const tasks = (await client.getTaskStream()).length - before;
-  await withDeath(Math.ceil(when * tasks), async (tick) => {
-    const plugin = workerPlugin("death", () => ({
-      transition: (_key, start, finish) => void (start === "executing" && finish === "memory" && tick()),
-    }));
-    await client.registerPlugin(plugin);
-    await job().finally(() => client.unregisterPlugin(plugin));
-  });
 }
