@@ -51,6 +51,7 @@ export async function measure(start: () => Promise<Session>, plan: Plan): Promis
     for (const number of end === undefined ? due : due.slice(0, 1)) {
       // A query that fails here is reported when it is measured.
       await session.run(number, plan.warmUp, signal).catch(() => {});
+      if (signal.aborted) break;
     }
     end ??= performance.now() + plan.budgetMs;
     try {

@@ -9,15 +9,21 @@ import { query, readParquet, type Row } from "../../table.ts";
 import { overrideLimits } from "../../table/limits.ts";
 import { cpuSeconds, family } from "../../tests/support/cpu.ts";
 import { openReference } from "../../tests/support/table/reference.ts";
+import { tpcBenchmark } from "../../tests/support/table/tpc.ts";
 import { TPCH_TABLES, viewTpch } from "../../tests/support/table/tpch_data.ts";
-import { TPCH_SQL } from "../../tests/support/table/tpch_sql.ts";
 import { makeCertificates, startCluster } from "../clusters.ts";
 import { longestChain } from "./chain.ts";
 import { clusterOptions, type Run, type Session } from "./session.ts";
 
-/** Returns a statement. The specification divides the fraction of query 11 by the scale. */
+const { queries: STATEMENTS } = await tpcBenchmark("tpch");
+
+/**
+ * Returns a statement. The sums of query 1 have more digits than a `number` holds, so `toArray` would refuse
+ * them. The specification divides the fraction of query 11 by the scale.
+ */
 function statementOf(number: number, scale: number): string {
-  const text = TPCH_SQL[number] as string;
+  const text = STATEMENTS.get(number) as string;
+  if (number === 1) return text.replaceAll(" AS sum_", "::DOUBLE AS sum_");
   return number === 11 ? text.replace(/0\.00010*/, (0.0001 / scale).toFixed(10)) : text;
 }
 
