@@ -105,7 +105,8 @@ def q7(t):
 def q8(t):
     items = join(t.lineitem, t.part.where(col("p_type") == "ECONOMY ANODIZED STEEL"), "l_partkey", "p_partkey")
     customers = join(t.customer, nations_in(t, "AMERICA"), "c_nationkey", "n_nationkey").select("c_custkey")
-    orders = join(t.orders.where(within("o_orderdate", "1995-01-01", "1997-01-01")), customers, "o_custkey", "c_custkey")
+    orders = t.orders.where(within("o_orderdate", "1995-01-01", "1997-01-01"))
+    orders = join(orders, customers, "o_custkey", "c_custkey")
     suppliers = join(t.supplier, t.nation, "s_nationkey", "n_nationkey")
     items = join(join(items, orders, "l_orderkey", "o_orderkey"), suppliers, "l_suppkey", "s_suppkey")
     brazil = when(col("n_name") == "BRAZIL", REVENUE).otherwise(0.0)
@@ -152,7 +153,8 @@ def q12(t):
 def q13(t):
     orders = t.orders.where(~col("o_comment").regexp("special.*requests"))
     counts = orders.groupby("o_custkey").agg(col("o_orderkey").count().alias("orders"))
-    counts = join(t.customer, counts, "c_custkey", "o_custkey", "left").with_column("orders", col("orders").fill_null(0))
+    counts = join(t.customer, counts, "c_custkey", "o_custkey", "left")
+    counts = counts.with_column("orders", col("orders").fill_null(0))
     return ordered(counts.groupby("orders").agg(col("c_custkey").count()), "-c_custkey", "-orders")
 
 

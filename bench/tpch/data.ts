@@ -24,7 +24,7 @@ const FILES = 8;
  */
 const ROWS_PER_FILE = 800_000;
 
-/** Returns the tables of a scale; generates them if necessary. They take 0.7 GB for each unit of the scale. */
+/** Returns the tables of a scale; generates them if necessary. They take about 0.5 GB at scale 1. */
 export async function dataOf(scale: number): Promise<Data> {
   const folder = `${cacheFolder()}/dask-distributed/bench-tpch-${scale}`;
   if (!existsSync(folder)) {
