@@ -6,10 +6,12 @@ import type { ProgressReport } from "../client/futures/progress_report.ts";
 import { type Delayed, reuseWhileHeld } from "../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../client/options/task_options.ts";
 import { withoutOptions } from "../client/submitter.ts";
+import { assert } from "../internal/assert.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Validators } from "../runtime/options/options.ts";
 import { FUNCTION, SIGNAL } from "../internal/options/validators.ts";
 import { HINT, STEPS } from "../protocol/messages/types/collection_tasks.ts";
+import type { ReportedPart } from "../protocol/messages/types/part_ranges.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Source } from "../formats/common/format.ts";
 import { FailedRows } from "./failed_rows.ts";
@@ -74,6 +76,12 @@ const CLEAN_UP_MS = 5000;
 /** What becomes of the result of a task; see {@linkcode Job.annotationsFor}. */
 export type ResultUse = "rows" | "hint" | "written";
 
+/** The size of a result in parts. */
+export interface ResultSize extends PartSize {
+  /** Those of its parts, if the scheduler has reported them. */
+  readonly parts?: readonly ReportedPart[];
+}
+
 type SourcePack = Pack & { readonly source: Source };
 
 /** A run of a collection. Disposing of it releases its results, and so cancels its unfinished tasks. */
@@ -103,6 +111,9 @@ export class Job implements Disposable {
   readonly #cuts = new Map<string, readonly Pack[]>();
   readonly #futures = new Set<Future<unknown>>();
   readonly #skipped = new Map<string, Skipped[string]>();
+  /** The report of the first task that has failed. Several graphs may be running at that time. */
+  #failure: Promise<unknown> | undefined;
+  #isDisposed = false;
 
   constructor(submitter: Submitter, options: JobOptions) {
     const [plain, passOptions] = withoutOptions(submitter, RATIONING);
@@ -174,6 +185,7 @@ export class Job implements Disposable {
   /** Submits tasks as one graph. The job owns the Futures. */
   submit<T>(tasks: readonly Delayed<T>[]): Future<T>[] {
     this.#options.signal?.throwIfAborted();
+    assert(!this.#isDisposed, "A job that has ended can't submit tasks");
     const futures = this.submitter.compute(tasks, { fuse: false }) as Future<T>[];
     markRead(futures); // the job reports their errors, if the program still wants its result
     for (const future of futures) this.#futures.add(future);
@@ -239,15 +251,15 @@ export class Job implements Disposable {
     futures: readonly Future<Parts>[],
     use: Exclude<ResultUse, "written">,
     isPreparation: boolean,
-  ): Promise<PartSize[]> {
+  ): Promise<ResultSize[]> {
     await this.finish(futures, isPreparation);
-    const sizes = futures.map((future): PartSize | undefined => {
+    const sizes = futures.map((future): ResultSize | undefined => {
       const parts = ownerOf(future).partsOf(stateOf(future), use === "rows");
-      return parts && { rows: sum(parts, ([rows]) => rows), bytes: sum(parts, ([, bytes]) => bytes) };
+      return parts && { rows: sum(parts, ([rows]) => rows), bytes: sum(parts, ([, bytes]) => bytes), parts };
     });
     // Dask's scheduler reports no sizes, and those of a result that was lost meanwhile may be gone.
     const unknown = futures.filter((_, i) => sizes[i] === undefined);
-    if (unknown.length === 0) return sizes as PartSize[];
+    if (unknown.length === 0) return sizes as ResultSize[];
     const options = { ...MOVING, annotations: this.annotationsFor("", use) };
     const sizeOf = commonTask("sizeOf", { name: "sizeOf", shared: undefined, options });
     const found = await this.fetch(this.submit(unknown.map((future) => sizeOf(future))));
@@ -259,9 +271,11 @@ export class Job implements Disposable {
       return await outcome;
     } catch (error) {
       if (!(error instanceof TaskError)) throw error;
-      await this.failedRows.complete(error);
-      await this.#options.onFailure?.(error.remoteTask.key);
-      throw error;
+      this.#failure ??= this.failedRows.complete(error).then(async () => {
+        await this.#options.onFailure?.(error.remoteTask.key);
+        return error;
+      });
+      throw await this.#failure;
     }
   }
 
@@ -342,6 +356,7 @@ export class Job implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#isDisposed = true;
     this.release([...this.#futures]);
     this.progress[Symbol.dispose]();
   }

@@ -2,10 +2,7 @@
  * Builds the last stage of a checked query. It runs the stages before that, as far as it needs their sizes.
  */
 
-import type { Pack } from "../collection/tasks/contract.ts";
-import { fromBytes } from "../collection/tasks/pieces.ts";
-import type { Split } from "../formats/common/format.ts";
-import { sum } from "../internal/sum.ts";
+import { blockStage } from "./blocks.ts";
 import {
   byHash,
   byRange,
@@ -15,58 +12,77 @@ import {
   partitionsFor,
   partsFor,
   type Route,
-  runsBySize,
   shuffled,
 } from "./exchanges.ts";
 import { join } from "./joins.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
-import { bytesOf, lengthOf, sliceOf, type Stage, type Stages, type Stored, withClauses } from "./stages.ts";
+import { scanOf } from "./scans.ts";
+import {
+  bytesOf,
+  concatenated,
+  lengthOf,
+  sliceOf,
+  type Stage,
+  type Stages,
+  type Stored,
+  withClauses,
+} from "./stages.ts";
 import { approximateInAll, comparedRows } from "./tasks/common/comparison.ts";
-import type { Derived, JoinKind, Work } from "./tasks/common/contract.ts";
-import { applied, withTables } from "./tasks/common/sql_text.ts";
+import type { Derived, Step, Work } from "./tasks/common/contract.ts";
+import { applied } from "./tasks/common/sql_text.ts";
 
-const MIB = 1024 * 1024;
-/** Small splits share a partition of up to this size, while at least this many partitions remain. */
-const PACKING = { bytes: 32 * MIB, partitions: 8 };
-/** A larger split, such as a gzip file or a row group, is cut into blocks. */
-const UNCUT_BYTES_MAX = 4 * PACKING.bytes;
 /** The steps of one query. Each nests one or two subqueries, and DuckDB refuses a depth of 1,000. */
 const QUERY_STEPS_MAX = 200;
 
-/** Returns the stage that has the result of a query. */
-export async function lastStage(query: CheckedQuery): Promise<Stage> {
-  const { stages, nodes } = query;
-  const readers = Map.groupBy(nodes.flatMap(({ inputs }) => inputs), (index) => index);
-  const shared = new Map<number, readonly Stored[]>();
-  const build = async (index: number): Promise<Stage> => {
-    const node = nodes[index] as Node;
-    if (!shared.has(index)) {
-      const inputs: Stage[] = [];
-      for (const input of node.inputs) {
-        const stage = await build(input);
-        inputs.push(hidesChanges(node) ? withRowsCompared(stage, nodes[input] as Node) : stage);
-      }
-      stages.approximate = approximateInAll(node.inputs.map((input) => (nodes[input] as Node).step));
-      const stage = await stageOf(query, node, inputs);
-      stages.approximate = node.step.approximate;
-      const isLong = stage.branches.some(({ names }) => names.length >= QUERY_STEPS_MAX);
-      if ((readers.get(index)?.length ?? 0) < 2) {
-        return isLong ? await stages.measured(stage, "steps") : stage;
-      }
-      shared.set(index, (await stages.measured(stage, "shared")).stored);
+/**
+ * Returns the stage that has the result of a query. Steps that don't need each other run at the same time.
+ */
+export function lastStage({ stages: common, nodes, steps }: CheckedQuery): Promise<Stage> {
+  const readers = Map.groupBy(steps.flatMap(({ inputs }) => inputs), (index) => index);
+  const built: Promise<Stage>[] = [];
+  /** Bags take turns, because they share the job's account of failed rows. */
+  let lastGiven: Promise<unknown> | undefined;
+
+  const build = async (step: Step, index: number, turn: unknown): Promise<Stage> => {
+    const before = step.inputs.map((input) => steps[input] as Step);
+    const [given] = await Promise.all([
+      Promise.all(step.inputs.map((input) => built[input] as Promise<Stage>)),
+      turn,
+    ]);
+    const inputs = hidesChanges(step)
+      ? given.map((stage, i) => withRowsCompared(stage, before[i] as Step))
+      : given;
+    const stage = await stageOf(
+      common.comparing(approximateInAll(before)),
+      step,
+      nodes[step.node] as Node,
+      inputs,
+      before,
+    );
+    const stages = common.comparing(step.approximate);
+    const mayDiffer = step.kind === "block" && step.isStored;
+    stages.isImpure ||= mayDiffer;
+    if ((readers.get(index)?.length ?? 0) > 1) {
+      return stages.readingStored("shared", (await stages.measured(stage, "shared")).stored);
     }
-    return stages.readingStored("shared", shared.get(index) ?? []);
+    const isLong = stage.branches.some(({ names }) => names.length >= QUERY_STEPS_MAX);
+    return mayDiffer || isLong ? await stages.measured(stage, "steps") : stage;
   };
-  return await build(nodes.length - 1);
+  for (const [index, step] of steps.entries()) {
+    built.push(build(step, index, step.kind === "given" ? lastGiven : undefined));
+    if (step.kind === "given") lastGiven = built.at(-1);
+  }
+  return built.at(-1) as Promise<Stage>;
 }
 
-/** Whether a node may turn exact columns into ones that are not compared after a recomputation. */
-function hidesChanges({ step, operator: { kind } }: Node): boolean {
-  return step.kind === "groups" || (step.approximate.length > 0 && (kind === "select" || kind === "concat"));
+/** Whether a step may turn exact columns into ones that are not compared after a recomputation. */
+function hidesChanges({ kind, name, approximate }: Step): boolean {
+  const computes = kind === "block" || kind === "concat" || name === "select" || name === "withColumns";
+  return kind === "groups" || (approximate.length > 0 && computes);
 }
 
-/** Makes the tasks that run `derive` add their rows to their checksums. `stage` is that of the node. */
-function withRowsCompared(stage: Stage, { step: { schema, approximate } }: Node): Stage {
+/** Makes the tasks that run `derive` add their rows to their checksums. `stage` is that of the step. */
+function withRowsCompared(stage: Stage, { schema, approximate }: Step): Stage {
   const branches = stage.branches.map((branch) =>
     branch.functions.length === 0
       ? branch
@@ -75,27 +91,23 @@ function withRowsCompared(stage: Stage, { step: { schema, approximate } }: Node)
   return { ...stage, branches };
 }
 
-async function stageOf(query: CheckedQuery, node: Node, inputs: readonly Stage[]): Promise<Stage> {
-  const [{ stages }, { step, plan, operator }] = [query, node];
+/** @param before The steps of the inputs. */
+async function stageOf(
+  stages: Stages,
+  step: Step,
+  { plan, packs }: Node,
+  inputs: readonly Stage[],
+  before: readonly Step[],
+): Promise<Stage> {
   const [input, right] = inputs as [Stage, Stage];
-  const name = plan.method.replace("Table.", "");
+  const { name } = step;
   switch (step.kind) {
     case "files":
-      return await readFiles(query, node, step);
+      return await scanOf(stages, step, packs);
     case "given":
       return await plan.build?.(stages, step.schema) as Stage;
-    case "query": {
-      const whole = inputs.map((stage) => gathered(stages, stage, name));
-      const all = whole.flatMap(({ branches }) => branches);
-      const branch = {
-        names: [name],
-        sql: withTables(all.map(({ sql }, i) => [step.tables[i] as string, sql]), step.sql),
-        formats: Object.assign({}, ...all.map(({ formats }) => formats)),
-        functions: all.flatMap(({ functions }) => functions),
-        partitions: [Object.assign({}, ...all.map(({ partitions }) => partitions[0]))],
-      };
-      return { branches: [branch], estimate: 0, owned: whole.flatMap(({ owned }) => owned) };
-    }
+    case "block":
+      return await blockStage(stages, step, inputs, before, plan.partitions);
     case "rows":
       return withClauses(
         input,
@@ -103,60 +115,35 @@ async function stageOf(query: CheckedQuery, node: Node, inputs: readonly Stage[]
         [step.clause],
         step.call && { ...step.call, ...plan.derived } as Derived,
       );
-    case "groups":
-      return await grouped(stages, input, name, step, plan.partitions);
-    case "join":
-      return await join(stages, [input, right], step, (operator as { how: JoinKind }).how, plan.partitions);
-    case "sort":
-      return await sorted(stages, input, step, "limit" in operator, plan.partitions);
-    case "limit":
-      return await limited(
-        stages,
-        withClauses(input, name, [step.clause]),
-        (operator as { count: number }).count,
-      );
-    case "concat": {
-      const all = inputs.map((stage, i) => withClauses(stage, name, [step.clauses[i] as string]));
-      return {
-        branches: all.flatMap(({ branches }) => branches),
-        estimate: sum(all, ({ estimate }) => estimate),
-        owned: all.flatMap(({ owned }) => owned),
-      };
+    case "groups": {
+      const stage = await grouped(stages, input, name, step, plan.partitions);
+      // The method `window` may replace its own keys.
+      return plan.method === "Table.window" ? { ...stage, hashedOn: undefined } : stage;
     }
+    case "join":
+      return await join(stages, [input, right], step, plan.partitions);
+    case "sort":
+      return await sorted(stages, input, step, plan.partitions);
+    case "limit":
+      return await limited(stages, withClauses(input, name, [step.clause]), step.count);
+    case "concat":
+      return concatenated(inputs.map((stage, i) => withClauses(stage, name, [step.clauses[i] as string])));
   }
-}
-
-async function readFiles(
-  { stages, mayPack }: CheckedQuery,
-  { plan, step, packs: all }: Node,
-  { packs: positions, share }: Work & { kind: "files" },
-): Promise<Stage> {
-  const packs = positions.map((index) => all[index] as Pack);
-  const splitOf = ({ splits }: Pack) => [...fromBytes(splits) as Set<Split>][0] as Split;
-  const sized = (pack: Pack) => ({ pack, bytes: splitOf(pack).size * share });
-  const whole = packs.map(sized);
-  const large = whole.filter(({ pack, bytes }) => pack.isOversized && bytes > UNCUT_BYTES_MAX).map((
-    { pack },
-  ) => pack);
-  const cuts = large.length > 0 ? await stages.job.cut(large) : [];
-  const blocks = whole.flatMap((one) => cuts[large.indexOf(one.pack)]?.map(sized) ?? one);
-  const total = bytesOf(blocks);
-  const blockSize = (packs[0] && splitOf(packs[0]).options.blockSize) ?? PACKING.bytes;
-  const runs = runsBySize(blocks, mayPack ? Math.min(blockSize, total / PACKING.partitions) : 0);
-  const data = runs.length > 0 ? runs.map((run) => run.map(({ pack }) => pack)) : [[]];
-  const estimate = share *
-    sum(blocks.map(({ pack }) => splitOf(pack)), ({ size, uncutSize }) => uncutSize ?? size);
-  return stages.reading(plan.method, { kind: "files", schema: step.schema }, data, estimate);
 }
 
 async function grouped(
   stages: Stages,
   input: Stage,
   name: string,
-  { keys, clause, split }: Work & { kind: "groups" },
+  { keys: common, clause, split }: Work & { kind: "groups" },
   partitions: number | undefined,
 ): Promise<Stage> {
   if (lengthOf(input) === 1 && (partitions ?? 1) === 1) return withClauses(input, name, [clause]);
+  const kept = input.hashedOn?.map((names) => names.filter((one) => common.some(({ name }) => name === one)));
+  if (partitions === undefined && kept?.every(({ length }) => length > 0)) {
+    return { ...withClauses(input, name, [clause]), hashedOn: kept };
+  }
+  const keys = split?.keys ?? common;
   const stage = split === undefined ? input : withClauses(input, name, [split.partial]);
   // The states of aggregates are usually so few that one task takes them all.
   const parts = split === undefined ? partsFor(stages, [stage]) : 1;
@@ -168,14 +155,14 @@ async function grouped(
     parts,
     (_, count) => byHash(keys, count),
   );
-  return withClauses(moved, name, split?.final ?? [clause]);
+  const hashedOn = keys.length > 0 ? keys.map(({ name }) => [name]) : undefined;
+  return { ...withClauses(moved, name, split?.final ?? [clause]), hashedOn };
 }
 
 async function sorted(
   stages: Stages,
   input: Stage,
-  { key, clause }: Work & { kind: "sort" },
-  hasLimit: boolean,
+  { key, clause, hasLimit }: Work & { kind: "sort" },
   partitions: number | undefined,
 ): Promise<Stage> {
   const sort = (stage: Stage) => withClauses(stage, "sort", [clause]);
@@ -213,7 +200,12 @@ async function exchanged(
     const [moved] = merged(stages, [stage], name, route.count) ?? [];
     if (moved !== undefined) return moved;
   }
-  return shuffled(stages, stage, name, await routeOf(stage, partitions ?? partitionsFor(stage.estimate)));
+  return shuffled(
+    stages,
+    stage,
+    name,
+    await routeOf(stage, partitions ?? partitionsFor(stages.limits, stage.estimate)),
+  );
 }
 
 /** Computes one partition, and then twice as many at a time, until they have `count` rows. */

@@ -4,9 +4,11 @@
  * and only parts that are far too large are divided again.
  */
 
+import type { Future } from "../client/futures/future.ts";
 import {
   boundsOf,
   BRANCHES_MAX,
+  type LaterPart,
   MOVING,
   partAt,
   SHUFFLE_BRANCHES_MAX,
@@ -14,6 +16,8 @@ import {
 } from "../collection/shuffle.ts";
 import type { Output } from "../collection/tasks/contract.ts";
 import { sum } from "../internal/sum.ts";
+import { rangeNamed } from "../protocol/messages/types/part_ranges.ts";
+import type { Limits } from "./limits.ts";
 import {
   type Branch,
   bytesOf,
@@ -23,37 +27,34 @@ import {
   type Stages,
   withClauses,
 } from "./stages.ts";
-import type { Piece, Schema } from "./tasks/common/contract.ts";
-import { RESERVED, TARGET } from "./tasks/common/sql_text.ts";
+import type { InputFormat, Piece, Schema } from "./tasks/common/contract.ts";
+import { POSITION, TARGET } from "./tasks/common/sql_text.ts";
 
-const MIB = 1024 * 1024;
-/** The size of a partition after a shuffle, without compression. */
-const PARTITION_BYTES = 64 * MIB;
-/** Less data is spread more thinly, for parallelism: over up to this many partitions of this size. */
-const SPREAD = { partitions: 8, bytes: 16 * MIB };
+/**
+ * Little data is spread more thinly, for parallelism: over up to this many partitions, of this share of the
+ * usual size.
+ */
+const SPREAD = { partitions: 8, share: 1 / 4 };
 /** The number of keys that a sort samples for each new partition. */
 const SAMPLES_PER_PARTITION = 64;
 /** The length at which a sampled key is cut, in hexadecimal digits. */
 const SAMPLE_DIGITS = 512;
 
-/** The column with the position of a sampled row in its partition. */
-const POSITION = `${RESERVED}position`;
-
 /** Where the rows of a shuffle go. */
 export interface Route {
   /** A value that `target` reads as the column `TARGET`, so that it is computed once. */
   readonly key?: string;
-  /** The expression for the number of a row's new partition. */
+  /** The expression for the number of a row's new partition. It is `TARGET` if the rows have that already. */
   readonly target: string;
   readonly count: number;
 }
 
 /** Returns the number of partitions for rows of this size. */
-export function partitionsFor(bytes: number): number {
-  return Math.max(
+export function partitionsFor({ partitionBytes, partitions }: Limits, bytes: number): number {
+  return partitions ?? Math.max(
     1,
-    Math.ceil(bytes / PARTITION_BYTES),
-    Math.min(SPREAD.partitions, Math.ceil(bytes / SPREAD.bytes)),
+    Math.ceil(bytes / partitionBytes),
+    Math.min(SPREAD.partitions, Math.ceil(bytes / (partitionBytes * SPREAD.share))),
   );
 }
 
@@ -62,8 +63,8 @@ export function partitionsFor(bytes: number): number {
  * they are divided, if one round would not do, or if the job has a cache, whose keys must not depend on the
  * guess.
  */
-export function partsFor({ job }: Stages, sides: readonly Stage[]): number {
-  const count = partitionsFor(sum(sides, ({ estimate }) => estimate));
+export function partsFor({ job, limits }: Stages, sides: readonly Stage[]): number {
+  const count = partitionsFor(limits, sum(sides, ({ estimate }) => estimate));
   const isOneRound = count <= SHUFFLE_BRANCHES_MAX &&
     sides.every((side) => lengthOf(side) * count <= SHUFFLE_BRANCHES_MAX ** 2);
   return isOneRound && !job.isCached ? count : 1;
@@ -94,6 +95,30 @@ export function gathered(stages: Stages, stage: Stage, name: string): Stage {
     ...stages.reading(name, { kind: "pieces" }, runs, stage.estimate),
     owned: stage.owned,
   }, name);
+}
+
+/** Like {@linkcode gathered}, but the one task reads files itself. */
+export function inOneTask(stages: Stages, stage: Stage, name: string): Stage {
+  if (!stage.isScan || lengthOf(stage) === 1) return gathered(stages, stage, name);
+  const [branch] = stage.branches as [Branch];
+  const [input, format] = Object.entries(branch.formats)[0] as [string, InputFormat];
+  if (format.kind !== "files" && lengthOf(stage) > BRANCHES_MAX) {
+    return gathered(stages, stage, name);
+  }
+  // It needs an input of its own, because a task may also read one partition of the same stage.
+  const data = [branch.partitions.flatMap((data) => data[input] ?? [])];
+  const [all] = stages.reading(name, format, data, 0).branches as [Branch];
+  const sql = branch.sql.replaceAll(input, Object.keys(all.formats)[0] as string);
+  return { ...stage, branches: [{ ...all, names: branch.names, sql }], stored: undefined };
+}
+
+/** Returns a stage in which small stored partitions share a task. */
+export function packed(stages: Stages, stage: Stage): Stage {
+  if (stage.stored === undefined) return stage;
+  const { broadcastBytes, partitionBytes, partitions = SPREAD.partitions } = stages.limits;
+  const limit = Math.min(partitionBytes, Math.max(stage.estimate, broadcastBytes) / partitions);
+  const data = runsBySize(stage.stored, limit).map((run) => run.map(({ piece }) => piece));
+  return { ...stages.reading("join", { kind: "pieces" }, data, stage.estimate), owned: stage.owned };
 }
 
 /** Returns the route on which rows with equal `keys` meet. */
@@ -165,9 +190,9 @@ export function merged(
   parts: number,
 ): Stage[] | undefined {
   const bytes = sum(sides, ({ estimate }) => estimate);
-  const wanted = partitionsFor(bytes);
+  const wanted = partitionsFor(stages.limits, bytes);
   if (wanted === 1) return sides.map((side) => gathered(stages, side, name));
-  if (parts === 1 || bytes / parts > 2 * PARTITION_BYTES) return undefined;
+  if (parts === 1 || bytes / parts > 2 * stages.limits.partitionBytes) return undefined;
   const bounds = boundsOf(0, parts, Math.ceil(parts / Math.max(Math.floor(parts / wanted), 1)));
   return sides.map(({ stored = [], estimate, owned }) => {
     const data = bounds.slice(1).map((end, i) =>
@@ -178,6 +203,7 @@ export function merged(
 }
 
 function withTargets(stages: Stages, given: Stage, name: string, { key = "0", target, count }: Route): Stage {
+  if (target === TARGET) return given;
   // Each task makes a part for each range, so small partitions share a task.
   const runs = given.stored &&
     runsBySize(given.stored, given.estimate / count).map((run) => run.map(({ piece }) => piece));
@@ -190,15 +216,53 @@ function withTargets(stages: Stages, given: Stage, name: string, { key = "0", ta
 /** Returns a stage with exactly the partitions of a route. */
 export function shuffled(stages: Stages, given: Stage, name: string, route: Route): Stage {
   if (route.count === 1) return gathered(stages, given, name);
-  const [format, stage] = [{ kind: "pieces" } as const, withTargets(stages, given, name, route)];
-  const middle = stages.reading("shuffle", format, [], 0).branches[0] as Branch;
+  const parts = partsOfShuffle(stages, given, name, route);
+  return { ...stages.reading(name, { kind: "pieces" }, parts, given.estimate), owned: given.owned };
+}
+
+/** What one task has stored for one partition of a shuffle. */
+export interface Slice {
+  readonly piece: Future<Piece>;
+  /** Its position among the parts of the piece. */
+  readonly part: number;
+  readonly bytes: number;
+}
+
+/** Runs a shuffle, and returns the slices of each new partition. */
+export async function sliced(stages: Stages, stage: Stage, route: Route): Promise<Slice[][]> {
+  const parts = partsOfShuffle(stages, stage, "join", route).map((own) =>
+    own.flatMap((part) => Object.entries(part))
+  );
+  const tasks = [...new Set(parts.flat().map(([, task]) => task))];
+  const pieces = stages.job.submit(tasks) as Future<Piece>[];
+  stages.job.release(stage.owned);
+  const sizes = await stages.job.sizesOf(pieces, "hint", true);
+  const positions = new Map(tasks.map((task, i) => [task, i]));
+  return parts.map((own) =>
+    own.map(([name, task]) => {
+      const [i, [part = 0] = []] = [positions.get(task) as number, rangeNamed(name)];
+      const { bytes = 0, parts } = sizes[i] ?? {};
+      return { piece: pieces[i] as Future<Piece>, part, bytes: parts?.[part]?.[1] ?? bytes / route.count };
+    })
+  );
+}
+
+/** Returns the stage that has these slices in each partition, and that owns their pieces. */
+export function readingSlices(stages: Stages, partitions: readonly (readonly Slice[])[]): Stage {
+  const data = partitions.map((slices) => slices.map(({ piece, part }) => partAt(piece, part)));
+  const owned = [...new Set(partitions.flat().map(({ piece }) => piece))];
+  return { ...stages.reading("join", { kind: "pieces" }, data, bytesOf(partitions.flat())), owned };
+}
+
+function partsOfShuffle(stages: Stages, given: Stage, name: string, route: Route): LaterPart[][] {
+  const stage = withTargets(stages, given, name, route);
+  const middle = stages.reading("shuffle", { kind: "pieces" }, [], 0).branches[0] as Branch;
   const [input = ""] = Object.keys(middle.formats);
   const regroup = stages.passFunction<Piece>(middle, "shuffle", { kind: "divide" }, MOVING);
-  const pieces = shuffleInRounds(
+  return shuffleInRounds(
     lengthOf(stage),
     route.count,
     (bounds) => stages.passes(stage, "shuffle", { kind: "divide" }, {}, bounds),
     ({ pieces, bounds }) => regroup({ [input]: pieces } satisfies Partition, { index: 0, bounds }),
   );
-  return { ...stages.reading(name, format, pieces, given.estimate), owned: given.owned };
 }

@@ -5,9 +5,6 @@ import type { Branch, Stage, Stages } from "./stages.ts";
 import type { JoinKind, Piece, Work } from "./tasks/common/contract.ts";
 import { joined } from "./tasks/common/sql_text.ts";
 
-/** A side of up to this many bytes, without compression, is broadcast. */
-export const BROADCAST_BYTES = 32 * 1024 * 1024;
-
 /** For each kind of join: the sides whose rows may be seen by several tasks without changing the result. */
 export const REPEATABLE: Readonly<Record<JoinKind, readonly (0 | 1)[]>> = {
   inner: [1, 0],
@@ -21,8 +18,7 @@ export const REPEATABLE: Readonly<Record<JoinKind, readonly (0 | 1)[]>> = {
 export async function join(
   stages: Stages,
   sides: [Stage, Stage],
-  { keys, clause }: Work & { kind: "join" },
-  how: JoinKind,
+  { how, keys, clause }: Work & { kind: "join" },
   partitions: number | undefined,
 ): Promise<Stage> {
   const pair = (left: Branch, right: Branch, partitions: Branch["partitions"]): Branch => ({
@@ -55,9 +51,10 @@ export async function join(
     };
     for (const side of REPEATABLE[how].toSorted((a, b) => sides[a].estimate - sides[b].estimate)) {
       // A side is stored as it will probably be needed. It can be broadcast in parts too.
-      if (sides[side].estimate > BROADCAST_BYTES && sides[side].stored === undefined) await divide(side);
-      else sides[side] = await stages.measured(sides[side], "join");
-      if (sides[side].estimate > BROADCAST_BYTES) continue;
+      if (sides[side].estimate > stages.limits.broadcastBytes && sides[side].stored === undefined) {
+        await divide(side);
+      } else sides[side] = await stages.measured(sides[side], "join");
+      if (sides[side].estimate > stages.limits.broadcastBytes) continue;
       const small = inOnePiece(stages, sides[side]);
       return result(sides[side === 0 ? 1 : 0].branches.map((large) => {
         const partitions = large.partitions.map((data) => ({ ...data, ...small.partitions[0] }));
@@ -70,7 +67,7 @@ export async function join(
     const moved = merged(stages, sides, "join", parts as number);
     if (moved !== undefined) return zipped(moved);
   }
-  const count = partitions ?? partitionsFor(sides[0].estimate + sides[1].estimate);
+  const count = partitions ?? partitionsFor(stages.limits, sides[0].estimate + sides[1].estimate);
   return zipped(
     ([0, 1] as const).map((side) => shuffled(stages, sides[side], "join", byHash(keys[side], count))),
   );

@@ -7,10 +7,11 @@ import type { Pack } from "../collection/tasks/contract.ts";
 import { toBytes } from "../collection/tasks/pieces.ts";
 import type { Source } from "../formats/common/format.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { type SqlPart } from "./sql.ts";
+import { currentLimits } from "./limits.ts";
+import type { SqlPart } from "./sql.ts";
 import { type Stage, Stages, tableTask } from "./stages.ts";
 import type { Derived, Formula, Operator, QueryNode, Schema, Step, Use } from "./tasks/common/contract.ts";
-import { RESERVED } from "./tasks/common/sql_text.ts";
+import { NOW, RESERVED } from "./tasks/common/sql_text.ts";
 
 /** Gives the values of an expression their parameters in a query. */
 export type FormulaOf = (parts: readonly SqlPart[]) => Formula;
@@ -33,10 +34,9 @@ export interface Plan {
   readonly build?: (stages: Stages, wanted: Schema) => Stage | Promise<Stage>;
 }
 
-/** A use of a plan in a job. */
-export interface Node extends QueryNode {
+/** A plan in a job. */
+export interface Node {
   readonly plan: Plan;
-  readonly step: Step;
   /** The packs of its files, each with one split. */
   readonly packs: readonly Pack[];
 }
@@ -44,10 +44,9 @@ export interface Node extends QueryNode {
 /** A query that is ready to run. */
 export interface CheckedQuery {
   readonly stages: Stages;
-  /** The last is the result. */
   readonly nodes: readonly Node[];
-  /** Whether small files may share a partition. */
-  readonly mayPack: boolean;
+  /** The last gives the result. */
+  readonly steps: readonly Step[];
 }
 
 /**
@@ -57,6 +56,7 @@ export interface CheckedQuery {
  * @throws {TypeError} If the query is refused, or has too many steps.
  */
 export async function checkQuery(job: Job, last: Plan, method: string, use: Use): Promise<CheckedQuery> {
+  const limits = currentLimits();
   checkStepCount("Table", last);
   const uses = usesOf(last);
   const origins = uses.map(({ plan }) => plan).filter((plan) => "pure" in plan);
@@ -67,7 +67,7 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
     ),
   );
 
-  const values: Record<string, unknown> = {};
+  const values: Record<string, unknown> = { [NOW]: new Date() };
   let count = 0;
   const formulaOf: FormulaOf = (parts) => {
     const parameters: string[] = [];
@@ -95,40 +95,21 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
   const check = tableTask("checkQuery", { name: "checkQuery", shared: method, options: { pure: false } });
   const analysis = await job.runQuietly(check({ nodes, values, use }));
   if ("refusal" in analysis) throw wrongArgument(analysis.refusal);
-  const stages = new Stages(job, values);
+  const { steps } = analysis;
+  const stages = new Stages(job, values, limits).comparing((steps.at(-1) as Step).approximate);
   stages.isImpure = origins.some(({ pure }) => pure === false);
-  return {
-    stages,
-    nodes: nodes.map((node, i) => ({
-      ...node,
-      plan: uses[i]?.plan as Plan,
-      step: analysis.steps[i] as Step,
-      packs: packs[i] ?? [],
-    })),
-    mayPack: !job.keepsPartitions,
-  };
+  return { stages, nodes: uses.map(({ plan }, i) => ({ plan, packs: packs[i] ?? [] })), steps };
 }
 
-/**
- * Lists the plans that `last` is made from, inputs first. A plan that is used twice is listed once, and is
- * computed once. But one that only reads files is cheaper to repeat, with the columns and folders of each
- * use.
- */
+/** Lists the plans that `last` is made from, each once, and inputs first. */
 function usesOf(last: Plan): { readonly plan: Plan; readonly inputs: readonly number[] }[] {
   const uses: { plan: Plan; inputs: number[] }[] = [];
-  const shared = new Map<Plan, number>();
+  const positions = new Map<Plan, number>();
   const visit = (plan: Plan): number => {
-    const known = shared.get(plan);
-    if (known !== undefined) return known;
-    const index = uses.push({ plan, inputs: plan.inputs.map(visit) }) - 1;
-    if (!onlyReads(plan)) shared.set(plan, index);
+    const index = positions.get(plan) ?? uses.push({ plan, inputs: plan.inputs.map(visit) }) - 1;
+    positions.set(plan, index);
     return index;
   };
   visit(last);
   return uses;
-}
-
-function onlyReads({ method, origin, inputs }: Plan): boolean {
-  return typeof origin !== "function" ||
-    (/^Table\.(?:filter|select|withColumns)$/.test(method) && inputs.every(onlyReads));
 }

@@ -63,12 +63,16 @@ export function query(
     inputs.set(name, part.table);
     return ` ${name} `;
   });
+  // A Table that the text can't mean is left alone, so that its files need not be listed.
+  const text = folded(parts.filter((part) => typeof part === "string").join(""));
+  const used = [...inputs].filter(([name]) => /["']/.test(name) || text.includes(name));
+  const names = [...new Set([...used.map(([name]) => name), ...inputs.keys()])];
   return newTable(submitter, {
     method: "query",
-    inputs: [...inputs.values()].map((table) => {
+    inputs: used.map(([, table]) => {
       checkArgument("query", "tables", table, TABLE);
       return planOf(table as Table);
     }),
-    origin: (formulaOf) => ({ kind: "query", statement: formulaOf(parts), tables: [...inputs.keys()] }),
+    origin: (formulaOf) => ({ kind: "query", statement: formulaOf(parts), tables: names }),
   });
 }

@@ -1,13 +1,10 @@
-/** Runs the last stage of a Table, and describes its query. */
+/** Runs the last stage of a Table. */
 
 import type { Future } from "../client/futures/future.ts";
 import type { Delayed } from "../client/graph/delayed.ts";
 import { IMPURE, type PartWriter } from "../collection/output.ts";
 import type { Output } from "../collection/tasks/contract.ts";
 import type { Part } from "../formats/common/format.ts";
-import { bytesText } from "../internal/units.ts";
-import { BROADCAST_BYTES, REPEATABLE } from "./joins.ts";
-import type { Node } from "./plans.ts";
 import type { Stage, Stages } from "./stages.ts";
 import type { Schema } from "./tasks/common/contract.ts";
 
@@ -45,27 +42,4 @@ export function writerOf(stages: Stages, given: Stage, schema: Schema): PartWrit
       return stages.passes(staged, "file", { kind: "merge", destination }, IMPURE)[0] as Delayed<Part>;
     },
   };
-}
-
-/** Returns a line for each node of a query, with its inputs indented below it. */
-export function explanationOf(nodes: readonly Node[]): string {
-  const seen = new Set<number>();
-  const linesOf = (index: number, indent: string): string[] => {
-    const node = nodes[index] as Node;
-    const head = `${indent}${node.method.replace("Table.", "")} ${node.step.description}`.trimEnd() +
-      movesOf(node);
-    if (seen.has(index)) return [`${head} (as above; computed once)`];
-    seen.add(index);
-    return [head, ...node.inputs.flatMap((input) => linesOf(input, `${indent}  `))];
-  };
-  return linesOf(nodes.length - 1, "").join("\n");
-}
-
-function movesOf({ operator, plan: { partitions } }: Node): string {
-  if (partitions !== undefined) return `; shuffles into ${partitions} partitions`;
-  if (operator.kind !== "join") return "";
-  const side = ["", "the right side", "a side"][REPEATABLE[operator.how].length];
-  return side
-    ? `; broadcasts ${side} of up to ${bytesText(BROADCAST_BYTES)}, or else shuffles`
-    : "; shuffles";
 }

@@ -10,6 +10,8 @@ import { delayedIn } from "../client/graph/graph.ts";
 import type { TaskOptions } from "../client/options/task_options.ts";
 import type { Job } from "../collection/job.ts";
 import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
+import { sum } from "../internal/sum.ts";
+import type { Limits } from "./limits.ts";
 import type {
   Clause,
   Derived,
@@ -52,6 +54,16 @@ export interface Stage {
   readonly estimate: number;
   /** Set if the rows are exactly those of these pieces. */
   readonly stored?: readonly Stored[] | undefined;
+  /**
+   * Whether it only reads, filters and selects one input. So it can run twice, and partitions can be merged.
+   */
+  readonly isScan?: boolean | undefined;
+  /** For a scan: the number of rows that it reads, if that is known. */
+  readonly rows?: number | undefined;
+  /**
+   * Set if rows with equal keys are in one partition. For each key, the quoted names of columns that have it.
+   */
+  readonly hashedOn?: readonly (readonly string[])[] | undefined;
   /** The Futures that only this stage reads. They are released once its tasks are submitted. */
   readonly owned: readonly Future<unknown>[];
 }
@@ -79,7 +91,49 @@ export function withClauses(
     sql: applied(branch.sql, ...clauses),
     functions: derived === undefined ? branch.functions : [...branch.functions, derived],
   }));
-  return { ...stage, branches, stored: undefined };
+  return { branches, estimate: stage.estimate, owned: stage.owned };
+}
+
+/**
+ * Returns a stage whose query reads several others. Each has as many partitions as the result, or only one,
+ * which all tasks read.
+ *
+ * @param sqlOf Returns the query of a task, given those of its inputs.
+ */
+export function combined(
+  inputs: readonly Stage[],
+  name: string,
+  sqlOf: (queries: readonly string[]) => string,
+): Stage {
+  const lists = inputs.map(({ branches }) =>
+    branches.flatMap((branch) => branch.partitions.map((data) => ({ branch, data })))
+  );
+  const branches: (Branch & { partitions: Partition[] })[] = [];
+  let current: readonly Branch[] = [];
+  for (let index = 0; index < Math.max(1, ...lists.map(({ length }) => length)); index++) {
+    const own = lists.map((list) => list[list.length === 1 ? 0 : index] as (typeof list)[0]);
+    if (index === 0 || own.some(({ branch }, i) => branch !== current[i])) {
+      current = own.map(({ branch }) => branch);
+      branches.push({
+        names: [...current[0]?.names ?? [], name],
+        sql: sqlOf(current.map(({ sql }) => sql)),
+        formats: Object.assign({}, ...current.map(({ formats }) => formats)),
+        functions: current.flatMap(({ functions }) => functions),
+        partitions: [],
+      });
+    }
+    branches.at(-1)?.partitions.push(Object.assign({}, ...own.map(({ data }) => data)));
+  }
+  return { ...concatenated(inputs), branches };
+}
+
+/** Returns a stage with the partitions of several, one after the other. */
+export function concatenated(inputs: readonly Stage[]): Stage {
+  return {
+    branches: inputs.flatMap(({ branches }) => branches),
+    estimate: sum(inputs, ({ estimate }) => estimate),
+    owned: inputs.flatMap(({ owned }) => owned),
+  };
 }
 
 /** Returns a stage with the partitions from `start` up to `end`. */
@@ -94,6 +148,7 @@ export function sliceOf(stage: Stage, start: number, end: number): Stage {
     ...stage,
     branches: branches.filter(({ partitions }) => partitions.length > 0),
     stored: undefined,
+    rows: undefined,
     owned: [],
   };
 }
@@ -104,21 +159,38 @@ export type PassFunction<R> = (data: Partition, more: Omit<PassInput, "data">) =
 /** Makes the stages and tasks of one job. */
 export class Stages {
   readonly job: Job;
-  /** Whether a Table of the job is not `pure`. Its tasks then aren't either, whatever the job's options. */
-  isImpure = false;
-  /** The approximate columns of the stages that get their tasks next, which are not compared after a loss. */
-  approximate: readonly string[] = [];
+  readonly limits: Limits;
   readonly #values: Values;
-  #inputs = 0;
+  /** The columns that its tasks leave out when they compare their rows after a loss. */
+  #approximate: readonly string[] = [];
+  #shared = { isImpure: false };
 
-  constructor(job: Job, values: Values) {
+  constructor(job: Job, values: Values, limits: Limits) {
     this.job = job;
     this.#values = values;
+    this.limits = limits;
+  }
+
+  /** Whether a Table of the job is not `pure`. Its tasks then aren't either, whatever the job's options. */
+  get isImpure(): boolean {
+    return this.#shared.isImpure;
+  }
+
+  set isImpure(isImpure: boolean) {
+    this.#shared.isImpure = isImpure;
+  }
+
+  /** Returns the same for stages that have these approximate columns. */
+  comparing(approximate: readonly string[]): Stages {
+    const stages = new Stages(this.job, this.#values, this.limits);
+    stages.#approximate = approximate;
+    stages.#shared = this.#shared;
+    return stages;
   }
 
   /** Returns a stage that reads one input. `data` has that of each partition. */
   reading(name: string, format: InputFormat, data: readonly (readonly unknown[])[], estimate: number): Stage {
-    const input = `${RESERVED}input_${this.#inputs++}`;
+    const input = RESERVED + crypto.randomUUID().replaceAll("-", "");
     const partitions = data.map((own) => ({ [input]: own }));
     const branch = {
       names: [name],
@@ -127,7 +199,7 @@ export class Stages {
       functions: [],
       partitions,
     };
-    return { branches: [branch], estimate, owned: [] };
+    return { branches: [branch], estimate, owned: [], isScan: true };
   }
 
   /** Returns a stage that has each of these pieces as a partition. */
@@ -135,6 +207,7 @@ export class Stages {
     return {
       ...this.reading(name, { kind: "pieces" }, stored.map(({ piece }) => [piece]), bytesOf(stored)),
       stored,
+      rows: sum(stored, ({ rows }) => rows),
       owned,
     };
   }
@@ -145,9 +218,15 @@ export class Stages {
    * @param name The operation that the end belongs to.
    */
   passFunction<R>(branch: Branch, name: string, end: End, options: TaskOptions = {}): PassFunction<R> {
-    const { names, sql, formats, functions } = branch;
+    const { names, functions } = branch;
+    // Inputs are numbered within each task, so that equal tasks have equal keys in a cache.
+    const inputs = Object.keys(branch.formats);
+    const numbered = <T>(byName: Readonly<Record<string, T>>) =>
+      Object.fromEntries(inputs.map((input, i) => [`${RESERVED}input_${i}`, byName[input] as T]));
+    const sql = inputs.reduce((sql, input, i) => sql.replaceAll(input, `${RESERVED}input_${i}`), branch.sql);
+    const formats = numbered(branch.formats);
     // Only its own values, so that a change in a later step keeps its results in the cache.
-    const used = new Set(sql.match(new RegExp(`(?<=\\$)${RESERVED}\\d+`, "g")));
+    const used = new Set(sql.match(new RegExp(`(?<=\\$)${RESERVED}\\w+`, "g")));
     const values = Object.fromEntries(Object.entries(this.#values).filter(([name]) => used.has(name)));
     const [prefix, label] = [`${names[0]}_${name}`, joinLabels([...new Set([...names, name])])];
     this.job.progress.describe(prefix, [label]);
@@ -160,10 +239,10 @@ export class Stages {
     const run = tableTask("runPass", {
       name: prefix,
       label,
-      shared: { sql, formats, values, functions, end, approximate: this.approximate },
+      shared: { sql, formats, values, functions, end, approximate: this.#approximate },
       options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options, annotations },
     });
-    return (data, more) => run({ data, ...more } as PassInput) as Delayed<R>;
+    return (data, more) => run({ data: numbered(data), ...more } as PassInput) as Delayed<R>;
   }
 
   /** Returns a task for each partition of a stage. */
@@ -196,7 +275,8 @@ export class Stages {
     use: "hint" | "rows" = "hint",
   ): Promise<Stage & { readonly stored: readonly Stored[] }> {
     if (stage.stored !== undefined) return { ...stage, stored: stage.stored };
-    return await this.store(stage, name, this.passes(stage, name, { kind: "piece" }), isPreparation, use);
+    const tasks = this.passes<Piece>(stage, name, { kind: "piece" });
+    return { ...await this.store(stage, name, tasks, isPreparation, use), hashedOn: stage.hashedOn };
   }
 
   /** Like {@linkcode measured}, for given tasks that store the partitions of a stage. */

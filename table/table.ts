@@ -34,10 +34,11 @@ import {
 } from "./arguments.ts";
 import { bagOf } from "./bags.ts";
 import { lastStage } from "./build.ts";
-import { type CheckedQuery, checkQuery, type Node, type Plan } from "./plans.ts";
-import { allRows, explanationOf, partitionRows, writerOf } from "./results.ts";
+import { explanationOf } from "./explanation.ts";
+import { type CheckedQuery, checkQuery, type Plan } from "./plans.ts";
+import { allRows, partitionRows, writerOf } from "./results.ts";
 import { EXPRESSION, type Expression, NAME, partsOf } from "./sql.ts";
-import type { Derived, JoinKind, Use } from "./tasks/common/contract.ts";
+import type { Derived, JoinKind, Step, Use } from "./tasks/common/contract.ts";
 import { sqlTypeOf } from "./tasks/common/sql_text.ts";
 
 /** A row of a Table. The manual lists the JavaScript type of each SQL type. */
@@ -322,7 +323,7 @@ export class Table implements AsyncIterable<Row> {
 
   /** Returns a text that shows which files and columns a job would read, and where it moves rows. */
   explain(options: Pick<JobOptions, "signal"> = {}): Promise<string> {
-    return this.#run("explain", options, AS_TABLE, ({ nodes }) => explanationOf(nodes));
+    return this.#run("explain", options, AS_TABLE, explanationOf);
   }
 
   /** Returns the number of rows. */
@@ -444,6 +445,6 @@ export const TABLE: Validator = {
   accepts: (value) => value instanceof Table,
 };
 
-function resultOf({ nodes }: CheckedQuery): Node["step"] {
-  return (nodes.at(-1) as Node).step;
+function resultOf({ steps }: CheckedQuery): Step {
+  return steps.at(-1) as Step;
 }

@@ -6,10 +6,11 @@ import type { JobOptions } from "../collection/job.ts";
 import { runJob } from "../collection/runs.ts";
 import type { Output } from "../collection/tasks/contract.ts";
 import { lastStage } from "./build.ts";
-import { checkQuery, type Node } from "./plans.ts";
+import { checkQuery } from "./plans.ts";
 import { type Stage, type Stages, withClauses } from "./stages.ts";
 import { planOf, type Row, type Table } from "./table.ts";
 import type { Piece, Schema, Size } from "./tasks/common/contract.ts";
+import type { Step } from "./tasks/common/contract.ts";
 import { identifier, named, RESERVED, select } from "./tasks/common/sql_text.ts";
 
 /** The values of a row as text, in the order of the columns. */
@@ -35,7 +36,7 @@ export function withTextRows(
 ): Promise<void> {
   return runJob("query", submitter, options, async (job) => {
     const query = await checkQuery(job, planOf(table), "query", { kind: "table" });
-    const { schema } = (query.nodes.at(-1) as Node).step;
+    const { schema } = query.steps.at(-1) as Step;
     const texts = schema.map(({ name }) => named(`${identifier(name)}::varchar`, name));
     const clause = select([...texts, named("row_number() over ()", POSITION)]);
     await read(schema, pagesOf(query.stages, withClauses(await lastStage(query), "text", [clause]), schema));

@@ -4,7 +4,7 @@ import type { Output, Skipped } from "../../collection/tasks/contract.ts";
 import { partOfBytes, partOfFile, Parts } from "../../collection/tasks/parts.ts";
 import { chunkOf, chunksOfRows, pieceOf as bagPieceOf } from "../../collection/tasks/pieces.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Pass, PassInput, PieceNote } from "./common/contract.ts";
+import type { Pass, PassInput, PieceNote, Schema } from "./common/contract.ts";
 import { TARGET } from "./common/sql_text.ts";
 import { NO_ROWS, PieceFiles, summarize, type Summary } from "./engine/pieces.ts";
 import { rowsIn, storeQuery } from "./engine/rows.ts";
@@ -17,10 +17,17 @@ export interface Ended {
   readonly summaries?: readonly Summary[];
 }
 
-/** Runs `query` into the end of a pass. */
+/** The query of a task. */
+export interface TaskQuery {
+  readonly sql: string;
+  /** Returns its columns. */
+  describe(): Promise<Schema>;
+}
+
+/** Runs a query into the end of a pass. */
 export async function endPass(
   session: Session,
-  query: string,
+  { sql: query, describe }: TaskQuery,
   { end, approximate }: Pass,
   { index, bounds = [] }: PassInput,
   skipped: Skipped,
@@ -31,7 +38,14 @@ export async function endPass(
       return output((await Array.fromAsync(rowsIn(session, await storeQuery(session, query)))).flat());
     case "piece":
     case "divide":
-      return await writePieces(session, query, end.kind === "divide" ? bounds : [0, 1], approximate, skipped);
+      return await writePieces(
+        session,
+        query,
+        await describe(),
+        end.kind === "divide" ? bounds : [0, 1],
+        approximate,
+        skipped,
+      );
     case "bag": {
       const table = await storeQuery(session, query);
       const chunks = await Array.fromAsync(rowsIn(session, table), (rows) => chunksOfRows(rows));
@@ -52,6 +66,7 @@ export async function endPass(
 async function writePieces(
   session: Session,
   query: string,
+  columns: Schema,
   bounds: readonly number[],
   approximate: readonly string[],
   skipped: Skipped,
@@ -59,7 +74,7 @@ async function writePieces(
   const [count, [first = 0]] = [bounds.length - 1, bounds];
   // Rows keep their target for as long as they have further rounds ahead.
   const isLastRound = bounds.at(-1) === first + count;
-  const schema = (await session.describe(query)).filter(({ name }) => name !== TARGET || !isLastRound);
+  const schema = columns.filter(({ name }) => name !== TARGET || !isLastRound);
   const files = await PieceFiles.of(session, schema);
   const position = isLastRound
     ? `${TARGET} - ${first}`

@@ -11,7 +11,7 @@ import { lostPart, stagedUrl } from "../../formats/write.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { Storage } from "../../storage/storage.ts";
 import type { InputData, InputFormat, Piece, PieceNote, Schema } from "./common/contract.ts";
-import { emptyQuery } from "./common/sql_text.ts";
+import { emptyQuery, POSITION } from "./common/sql_text.ts";
 import { PieceFiles } from "./engine/pieces.ts";
 import { storeRows } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
@@ -22,6 +22,8 @@ import { type Counts, generalQuery, plainQuery } from "./files/text_files.ts";
 export class Inputs {
   /** The bad and good rows so far, by pack. */
   readonly skipped: Record<string, Skipped[string]> = {};
+  /** The columns of each input that has pieces. */
+  readonly pieceSchemas: Schema[] = [];
   /** Whether DuckDB parses text, so that its error may be about a row of a file. */
   parsesText = false;
   readonly #session: Session;
@@ -38,6 +40,8 @@ export class Inputs {
     switch (format.kind) {
       case "pieces":
         return this.#pieces((data as (Piece | RangeOf<Piece>)[]).map(partsIn));
+      case "position":
+        return Promise.resolve(`select ${data[0]} as ${POSITION}`);
       case "files":
         return this.#files(format.schema, data as Pack[]);
       case "bag":
@@ -56,9 +60,11 @@ export class Inputs {
   async #pieces(pieces: readonly Piece[]): Promise<string> {
     const notes = pieces.map(({ note }) => note as PieceNote);
     for (const { skipped } of notes) Object.assign(this.skipped, skipped);
+    const { schema } = notes[0] as PieceNote;
+    this.pieceSchemas.push(schema);
     const paths = pieces.flatMap(({ parts }) => parts).filter(({ rows }) => rows > 0)
       .map((part) => pathOfPart(part, this.#session.newPath()));
-    return (await PieceFiles.of(this.#session, (notes[0] as PieceNote).schema)).read(paths);
+    return (await PieceFiles.of(this.#session, schema)).read(paths);
   }
 
   async #files(schema: Schema, packs: readonly Pack[]): Promise<string> {

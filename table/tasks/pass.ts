@@ -1,13 +1,19 @@
 /** Runs the query of a pass on one partition. */
 
+import { createHash } from "node:crypto";
+import { toBytes } from "../../collection/tasks/pieces.ts";
 import { bytesText } from "../../internal/units.ts";
 import { compareBy } from "../../protocol/values/serialize.ts";
 import { taskMemory } from "../../runtime/memory/task_memory.ts";
-import type { Pass, PassInput } from "./common/contract.ts";
+import type { Pass, PassInput, Schema } from "./common/contract.ts";
 import { endPass } from "./ends.ts";
+import { Memo } from "./engine/memo.ts";
 import { QueryError, type Session, withSession } from "./engine/session.ts";
 import { withFunctions } from "./engine/user_functions.ts";
 import { Inputs } from "./inputs.ts";
+
+/** The columns of recent passes, which are the same for all their partitions. */
+const schemas = new Memo<Schema>(256);
 
 /** Returns the result that the end of the pass describes. */
 export function runPass(pass: Pass, input: PassInput): Promise<unknown> {
@@ -31,7 +37,10 @@ async function attempt(session: Session, pass: Pass, input: PassInput, inputs: I
     views.push(`${name} as not materialized (${await inputs.query(format, input.data[name] ?? [])})`);
   }
   const query = views.length === 0 ? pass.sql : `with ${views.join(", ")} ${pass.sql}`;
-  const end = () => endPass(session, query, pass, input, inputs.skipped);
+  const key = toBytes([pass.sql, pass.formats, pass.values, inputs.pieceSchemas], "pass");
+  const describe = () =>
+    schemas.get(createHash("sha256").update(key).digest("hex"), () => session.describe(query));
+  const end = () => endPass(session, { sql: query, describe }, pass, input, inputs.skipped);
   const [{ result, summaries }, checksum] = await withFunctions(session, pass.functions, end)
     .finally(() => inputs.checkFiles());
   if (summaries === undefined) return result;

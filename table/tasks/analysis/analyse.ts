@@ -7,20 +7,26 @@
 import { createHash } from "node:crypto";
 import { toBytes } from "../../../collection/tasks/pieces.ts";
 import { quoted } from "../../../formats/common/reader.ts";
-import type { Analysis, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
-import type { Compared } from "../common/comparison.ts";
-import { columnOf, folded, typeHas } from "../common/sql_text.ts";
+import type { Analysis, Operator, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
+import { columnOf, NOW, typeHas } from "../common/sql_text.ts";
 import type { Type } from "../engine/duckdb.ts";
+import { Memo } from "../engine/memo.ts";
 import { QueryError, type Session, withSession } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { checkAggregate } from "./aggregates.ts";
 import { approximateColumns } from "./approximate.ts";
-import { type Checked, checkNames, columnsNamed, type Condition, describe, plainNames } from "./checked.ts";
-import { checkConcat, checkJoin, checkLimit } from "./combinations.ts";
+import { type Checked, checkNames, columnsNamed, describe, plainNames } from "./checked.ts";
+import { checkConcat, checkJoin, checkLimit, checkSort } from "./combinations.ts";
 import { Refusal } from "../statements/syntax.ts";
-import { checkStatement } from "./statement.ts";
+import {
+  type Condition,
+  type Filtered,
+  newRelation,
+  type Relation,
+  stepsOf,
+} from "../statements/relations.ts";
+import { checkStatement } from "../statements/statement.ts";
 import { checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
-import { checkSort } from "./sorting.ts";
 import { checkFiles } from "./sources.ts";
 
 /** The types whose values DuckDB would change in a Parquet file, or that other programs could not read. */
@@ -28,17 +34,8 @@ const NOT_IN_PARQUET = /\b(?:INTERVAL|UNION|TUPLE|BIT|BIGNUM|TIME WITH TIME ZONE
 /** The types whose values can name a folder. */
 const IN_FOLDERS = /^(?:VARCHAR|BOOLEAN|DATE|DOUBLE|UUID|ENUM\(.*\)|U?(?:(?:TINY|SMALL|BIG)INT|INTEGER))$/;
 
-/** The number of queries whose steps a thread keeps. */
-const CACHED_QUERIES = 32;
-
-/** A step, with the conditions that later steps put on all of its rows. */
-interface Filtered {
-  readonly step: Step;
-  readonly conditions: readonly Condition[];
-}
-
-/** The steps of recent queries, by the hash of their text, values and columns. The last was used last. */
-const cache = new Map<string, readonly Filtered[]>();
+/** The steps of recent queries, by the hash of their text, values and columns. */
+const cache = new Memo<readonly Filtered[]>(32);
 
 /** Returns the steps of a query, or the reason why it can't run. */
 export function checkQuery(method: string, query: Query): Promise<Analysis> {
@@ -71,11 +68,11 @@ async function analyse(session: Session, query: Query): Promise<Step[]> {
     if (operator.kind !== "files") continue;
     const reader = await blaming(method, () => checkFiles(session, operator));
     readers.set(index, reader);
-    nodes[index] = { method, inputs: [], operator: { kind: "given", schema: reader.schema } };
+    nodes[index] = { method, inputs: [], operator: { kind: "given", schema: reader.schema, isFiles: true } };
   }
   const steps: Step[] = [];
   for (const { step, conditions } of await cachedSteps(session, { ...query, nodes })) {
-    const planned = await readers.get(steps.length)?.plan(step.schema, conditions);
+    const planned = await readers.get(step.node)?.plan(step.schema, conditions);
     steps.push(planned ? { ...step, ...planned.work, description: planned.description } : step);
   }
   return steps;
@@ -83,27 +80,30 @@ async function analyse(session: Session, query: Query): Promise<Step[]> {
 
 /** Returns the steps of a query that reads no files. */
 async function cachedSteps(session: Session, query: Query): Promise<readonly Filtered[]> {
-  const key = createHash("sha256").update(toBytes(query, "query")).digest("hex");
-  const steps = cache.get(key) ?? await stepsOf(session, query);
-  cache.delete(key);
-  cache.set(key, steps);
-  if (cache.size > CACHED_QUERIES) cache.delete(cache.keys().next().value as string);
-  return steps;
+  const values = { ...query.values, [NOW]: null };
+  const key = createHash("sha256").update(toBytes({ ...query, values }, "query")).digest("hex");
+  return await cache.get(key, async () => await stepsOf(await resultOf(session, query)));
 }
 
-async function stepsOf(session: Session, { nodes, use }: Query): Promise<Filtered[]> {
-  const checked: Checked[] = [];
-  for (const node of nodes) {
-    const inputs = node.inputs.map((index) => (checked[index] as Checked).schema);
-    checked.push(await blaming(node.method, () => check(session, node, inputs, checked.length)));
+async function resultOf(session: Session, { nodes, use }: Query): Promise<Relation> {
+  const relations: Relation[] = [];
+  for (const [index, node] of nodes.entries()) {
+    const [{ method, operator }, inputs] = [node, node.inputs.map((input) => relations[input] as Relation)];
+    const relation = await blaming(method, async () => {
+      if (operator.kind === "query") return await checkStatement(session, operator, inputs, index);
+      const checked = await check(session, operator, inputs.map(({ schema }) => schema), index);
+      return relationOf(node, index, checked, inputs);
+    });
+    relations.push(relation);
   }
-  await checkUse(session, use, (checked.at(-1) as Checked).schema);
-  return await plan(nodes, checked);
+  const result = relations.at(-1) as Relation;
+  await checkUse(session, use, result.schema);
+  return result;
 }
 
 async function check(
   session: Session,
-  { operator }: QueryNode,
+  operator: Exclude<Operator, { kind: "query" }>,
   inputs: readonly Schema[],
   id: number,
 ): Promise<Checked> {
@@ -140,8 +140,6 @@ async function check(
       return await checkSort(session, operator, input);
     case "limit":
       return checkLimit(operator, input);
-    case "query":
-      return await checkStatement(session, operator, inputs);
     case "concat":
       return await checkConcat(session, inputs);
   }
@@ -173,35 +171,38 @@ async function checkUse(session: Session, use: Use, schema: Schema): Promise<voi
   }
 }
 
-async function plan(nodes: readonly QueryNode[], checked: readonly Checked[]): Promise<Filtered[]> {
-  const needs = nodes.map(() => new Set<string>());
-  /** For each node: the conditions of each node that reads it. */
-  const conditions = nodes.map((): (readonly Condition[])[] => []);
-  const compared: Compared[] = [];
-  for (const [index, { operator, inputs }] of nodes.entries()) {
-    const [own, ofInputs] = [checked[index] as Checked, inputs.map((input) => compared[input] as Compared)];
-    compared.push({ schema: own.schema, approximate: await approximateColumns(operator, own, ofInputs) });
-  }
-  const steps: Filtered[] = [];
-  for (let index = nodes.length - 1; index >= 0; index--) {
-    const { schema, passes, conditions: own = [], plan } = checked[index] as Checked;
-    const wanted = schema.filter(({ name }) => index === nodes.length - 1 || needs[index]?.has(folded(name)));
-    const [first = [], second] = conditions[index] ?? [];
-    const later = second === undefined ? first : [];
-    const planned = await plan(wanted, later);
-    const step = {
-      ...planned.work,
-      schema: wanted,
-      approximate: compared[index]?.approximate ?? [],
-      description: planned.description,
-    };
-    steps[index] = { step, conditions: later };
-    nodes[index]?.inputs.forEach((input, side) => {
-      for (const name of planned.needs[side] ?? []) needs[input]?.add(folded(name));
-      const mayPass = ({ columns }: Condition) =>
-        columns.length > 0 && columns.every((name) => columnOf(passes[side] ?? [], name));
-      conditions[input]?.push([...own, ...later].filter(mayPass));
-    });
-  }
-  return steps;
+function relationOf(
+  { method, operator }: QueryNode,
+  node: number,
+  checked: Checked,
+  inputs: readonly Relation[],
+): Relation {
+  const { kind } = operator;
+  const { schema, passes, conditions: own = [] } = checked;
+  return newRelation({
+    schema,
+    node,
+    // Files are cheaper to read again, with the columns and folders of each use, than to store.
+    isRepeatable: kind === "given"
+      ? operator.isFiles === true
+      : /^(?:filter|select)$/.test(kind) && inputs.every(({ isRepeatable }) => isRepeatable),
+    isOrdered: kind === "sort" ||
+      (/^(?:filter|select|derive|limit)$/.test(kind) && inputs[0]?.isOrdered === true),
+    async plan(wanted, later) {
+      const { work, description, needs } = await checked.plan(wanted, later);
+      const reads = inputs.map((relation, side) => {
+        const mayPass = ({ columns }: Condition) =>
+          columns.length > 0 && columns.every((name) => columnOf(passes[side] ?? [], name));
+        return { relation, columns: needs[side] ?? [], conditions: [...own, ...later].filter(mayPass) };
+      });
+      return {
+        work,
+        schema: wanted,
+        name: method.replace("Table.", ""),
+        description,
+        inputs: reads,
+        approximate: (steps) => approximateColumns(operator, checked, steps),
+      };
+    },
+  });
 }

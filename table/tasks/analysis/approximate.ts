@@ -5,11 +5,10 @@
  */
 
 import { approximateInAll, type Compared } from "../common/comparison.ts";
-import type { Operator } from "../common/contract.ts";
-import { columnOf, folded, typeHas } from "../common/sql_text.ts";
+import type { Column, Operator } from "../common/contract.ts";
+import { columnOf, folded } from "../common/sql_text.ts";
+import { approximateIn } from "../statements/relations.ts";
 import type { Checked } from "./checked.ts";
-
-const DEPENDS_ON_ORDER = /\b(?:FLOAT|DOUBLE|MAP)\b|\[/;
 
 /** Returns the folded names of an operator's approximate columns. */
 export async function approximateColumns(
@@ -21,8 +20,8 @@ export async function approximateColumns(
   const ofInputs = inherited(operator, inputs);
   const computed = "columns" in operator ? operator.columns.filter(({ formula }) => formula) : [];
   const found: string[] = [];
-  for (const column of schema.filter(({ type }) => typeHas(type, DEPENDS_ON_ORDER))) {
-    const name = folded(column.name);
+  for (const name of approximateIn(schema)) {
+    const column = columnOf(schema, name) as Column;
     let isApproximate = ofInputs.includes(name);
     if (operator.kind === "derive") isApproximate &&= columnOf([operator.column], name) === undefined;
     else if (computed.some((one) => folded(one.name) === name)) {

@@ -4,14 +4,8 @@ import { quoted } from "../../../formats/common/reader.ts";
 import type { Clause, Column, Schema, Work } from "../common/contract.ts";
 import { applied, columnOf, emptyQuery, folded, identifier, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
-import { Refusal, type Tree } from "./formulas.ts";
-
-/** A condition that a later step puts on all rows. */
-export interface Condition {
-  readonly tree: Tree;
-  /** The columns that it reads. */
-  readonly columns: readonly string[];
-}
+import type { Condition } from "../statements/relations.ts";
+import { Refusal } from "../statements/syntax.ts";
 
 /** An operator whose columns are known. */
 export interface Checked {

@@ -16,7 +16,8 @@ import {
 } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { type Checked, columnsNamed, plainNames } from "./checked.ts";
-import { Refusal } from "./formulas.ts";
+import { sortOf } from "../statements/sorting.ts";
+import { Refusal } from "../statements/syntax.ts";
 
 type Of<Kind> = Operator & { readonly kind: Kind };
 
@@ -73,7 +74,12 @@ export async function checkJoin(
     ),
     passes: [how === "full" ? [] : left, how === "inner" ? added : []],
     plan: (wanted) => ({
-      work: { kind: "join", keys: [hashed("left"), hashed("right")], clause: clauseFor(plainNames(wanted)) },
+      work: {
+        kind: "join",
+        how,
+        keys: [hashed("left"), hashed("right")],
+        clause: clauseFor(plainNames(wanted)),
+      },
       description: `${how}, on ${on.map((pair) => pair.join(" = ")).join(" and ")}`,
       needs: [
         plainNames([...wanted, ...lefts]),
@@ -100,13 +106,30 @@ async function joinKey(session: Session, left: Column, right: Column): Promise<J
   return { left, right, type };
 }
 
+/** Checks `sort`. */
+export async function checkSort(
+  session: Session,
+  { order, limit }: Of<"sort">,
+  input: Schema,
+): Promise<Checked> {
+  const columns = await columnsNamed(session, input, order.map(([name]) => name));
+  const work = await sortOf(session, columns.map((column, i) => [column, order[i]?.[1] ?? "asc"]), limit);
+  const description = order.map((term) => term.join(" ")).join(", ") +
+    (limit === undefined ? "" : ` limit ${limit}`);
+  return {
+    schema: input,
+    passes: [limit === undefined ? input : []],
+    plan: (wanted) => ({ work, description, needs: [plainNames([...wanted, ...columns])] }),
+  };
+}
+
 /** Checks `limit`. */
 export function checkLimit({ count }: Of<"limit">, input: Schema): Checked {
   return {
     schema: input,
     passes: [[]],
     plan: (wanted) => ({
-      work: { kind: "limit", clause: select(namesOf(wanted)) },
+      work: { kind: "limit", clause: select(namesOf(wanted)), count },
       description: String(count),
       needs: [plainNames(wanted)],
     }),

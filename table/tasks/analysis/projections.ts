@@ -6,18 +6,18 @@ import { QueryError, type Session } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { callText } from "../engine/user_functions.ts";
 import { type Checked, checkNames, columnsNamed, describe, keysOf, plainNames } from "./checked.ts";
+import { isExpanding } from "../statements/functions.ts";
 import {
+  callOf,
   mentionsOf,
-  nodesOf,
-  parse,
-  type Parsed,
+  operandsOf,
   print,
   reference,
   Refusal,
   rewritten,
-  shown,
   type Tree,
-} from "./formulas.ts";
+} from "../statements/syntax.ts";
+import { parse, type Parsed, shown } from "./formulas.ts";
 
 type Of<Kind> = Operator & { readonly kind: Kind };
 
@@ -25,9 +25,6 @@ type Of<Kind> = Operator & { readonly kind: Kind };
 export interface Item extends Parsed {
   readonly name: string;
 }
-
-/** Functions that turn a row into several, and so can't be left out even if nobody reads their column. */
-const EXPANDING = /^(?:unnest|unlist|generate_subscripts|regexp_split_to_table)$/i;
 
 /** Checks `filter`. */
 export async function checkFilter(
@@ -37,11 +34,10 @@ export async function checkFilter(
 ): Promise<Checked> {
   const { sql, tree } = await parse(session, condition, input);
   await describe(session, input, `select * where ${sql}`);
-  const parts = tree.type === "CONJUNCTION_AND" ? tree.children ?? [] : [tree];
   return {
     schema: input,
     passes: [input],
-    conditions: parts.map((tree) => ({
+    conditions: operandsOf("AND", tree).map((tree) => ({
       tree,
       columns: mentionsOf(tree).filter((name) => columnOf(input, name)),
     })),
@@ -95,7 +91,7 @@ export async function checkDerive(
   const item = {
     name: column.name,
     sql: callText(call, values.map(({ sql }) => sql)),
-    tree: { class: "FUNCTION", type: "FUNCTION", arguments: trees },
+    tree: callOf("derive", ...trees),
   };
   const items = withItems(input, [item]);
   const others = input.filter(({ name }) => folded(name) !== folded(column.name));
@@ -116,10 +112,10 @@ export async function checkWindow(
   input: Schema,
 ): Promise<Checked> {
   const keys = await columnsNamed(session, input, by);
-  const byKeys = (node: Tree): Tree =>
+  const byKeys = (node: Tree): Tree | undefined =>
     node.class === "WINDOW"
-      ? { ...node, partitions: [...by.map(reference), ...node.partitions ?? []] }
-      : node;
+      ? { ...node, partitions: [...by.map((name) => reference(name)), ...node.partitions ?? []] }
+      : undefined;
   const own: Item[] = [];
   for (const { name, tree: given } of await itemsOf(session, columns, input, { allowsWindows: true })) {
     const tree = rewritten(given, byKeys);
@@ -203,8 +199,10 @@ function pruned(items: readonly Item[], wanted: Schema): { clause: string; needs
   const kept: Item[] = [];
   // An item may use the result of an earlier one.
   for (const item of items.toReversed()) {
-    const isExpanding = nodesOf(item.tree).some(({ function_name = "" }) => EXPANDING.test(function_name));
-    if (columnOf(wanted, item.name) === undefined && !needs.has(folded(item.name)) && !isExpanding) continue;
+    // One that multiplies the rows can't be left out even if nobody reads its column.
+    if (
+      columnOf(wanted, item.name) === undefined && !needs.has(folded(item.name)) && !isExpanding(item.tree)
+    ) continue;
     kept.push(item);
     for (const name of mentionsOf(item.tree)) needs.add(folded(name));
   }

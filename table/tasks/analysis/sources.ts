@@ -12,8 +12,9 @@ import { QueryError, type Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf, withPathColumns } from "../files/path_columns.ts";
 import { columnWithOtherFields, parquetSchema, refuseWideDecimals } from "../files/parquet_files.ts";
 import { textSchema } from "../files/text_files.ts";
-import { type Checked, checkNames, type Condition, describe, plainNames } from "./checked.ts";
-import { print, Refusal } from "./formulas.ts";
+import { type Checked, checkNames, describe, plainNames } from "./checked.ts";
+import type { Condition } from "../statements/relations.ts";
+import { print, Refusal } from "../statements/syntax.ts";
 
 const NEEDS_A_BAG = "This file needs a Bag: read it as one, and pass that to fromBag";
 

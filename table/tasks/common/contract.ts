@@ -40,7 +40,12 @@ export type Direction = `${"asc" | "desc"}${"" | " nulls first" | " nulls last"}
 /** What makes a Table from files, or from other Tables. */
 export type Operator =
   | { readonly kind: "files"; readonly source: Hidden; readonly packs: readonly Hidden[] }
-  | { readonly kind: "given"; readonly schema: Schema; readonly approximate?: readonly string[] }
+  | {
+    readonly kind: "given";
+    readonly schema: Schema;
+    readonly approximate?: readonly string[];
+    readonly isFiles?: boolean;
+  }
   | { readonly kind: "filter"; readonly condition: Formula }
   | { readonly kind: "select"; readonly columns: readonly Assignment[]; readonly keepsOthers: boolean }
   | { readonly kind: "derive"; readonly column: Column; readonly inputs: readonly Formula[] }
@@ -55,7 +60,7 @@ export type Operator =
   }
   | { readonly kind: "limit"; readonly count: number }
   | { readonly kind: "concat" }
-  /** `tables` has the folded name of each input. */
+  /** `tables` has the folded name of each input, and then those of the Tables that it does not read. */
   | { readonly kind: "query"; readonly statement: Formula; readonly tables: readonly string[] };
 
 /** An operator in a query. */
@@ -87,24 +92,90 @@ export type Work =
   /** `packs` has the positions of the packs to read, and `share` about how much of their bytes is read. */
   | { readonly kind: "files"; readonly packs: readonly number[]; readonly share: number }
   | { readonly kind: "given" }
-  | { readonly kind: "query"; readonly tables: readonly string[]; readonly sql: string }
+  | Block
   | { readonly kind: "rows"; readonly clause: Clause; readonly call?: Call }
   | {
     readonly kind: "groups";
     readonly keys: Schema;
     readonly clause: Clause;
-    /** If it can be split: what each partition does first, and what then replaces `clause`. */
-    readonly split?: { readonly partial: Clause; readonly final: readonly Clause[] };
+    /**
+     * If it can be split: what each partition does first, what then replaces `clause`, and any longer list of
+     * keys by which the rows between them can be shuffled.
+     */
+    readonly split?: { readonly partial: Clause; readonly final: readonly Clause[]; readonly keys?: Schema };
   }
   /** Its clause follows `from <left> join <right>`; see `joined`. */
-  | { readonly kind: "join"; readonly keys: readonly [Schema, Schema]; readonly clause: Clause }
+  | {
+    readonly kind: "join";
+    readonly how: JoinKind;
+    readonly keys: readonly [Schema, Schema];
+    readonly clause: Clause;
+  }
   /** `key` is an expression whose bytes are in the order of the rows. */
-  | { readonly kind: "sort"; readonly key: string; readonly clause: Clause }
-  | { readonly kind: "limit"; readonly clause: Clause }
+  | { readonly kind: "sort"; readonly key: string; readonly clause: Clause; readonly hasLimit: boolean }
+  | { readonly kind: "limit"; readonly clause: Clause; readonly count: number }
   | { readonly kind: "concat"; readonly clauses: readonly Clause[] };
 
-/** A checked node. */
+/** A use of a relation in a {@linkcode Block}. */
+export interface Leaf {
+  /** The name by which the block reads it. */
+  readonly table: string;
+  /** The user's name for it, if any. */
+  readonly label: string;
+  /** Keeps the needed columns, and the rows that can matter. The block relies on it. */
+  readonly clause: Clause;
+  /** Whether that clause has a condition. */
+  readonly isFiltered: boolean;
+  /** Whether it may be split among tasks; see `statements/joins.ts`. */
+  readonly isPreserved: boolean;
+  /** Whether it has the values of an `IN` that rows must fulfil. */
+  readonly isValueList: boolean;
+}
+
+/** An expression on the columns of a leaf. */
+export interface Key {
+  /** The position of the leaf. */
+  readonly leaf: number;
+  readonly sql: string;
+  /** The type in which it is hashed. */
+  readonly type: string;
+}
+
+/** A task needs only the rows of `to` whose key equals that of one of its rows of `from`. */
+export interface Edge {
+  readonly from: Key;
+  readonly to: Key;
+}
+
+/** A query that each task runs whole, on its share of the inputs. It has a leaf for each input. */
+export interface Block {
+  readonly kind: "block";
+  readonly sql: string;
+  readonly leaves: readonly Leaf[];
+  readonly edges: readonly Edge[];
+  /**
+   * The leaves of a full join or a set operation can be split only by one hash. For each value that goes into
+   * it, this has the key of each of them.
+   */
+  readonly together: readonly (readonly Key[])[];
+  /** The left joins in which equal keys alone make a match. */
+  readonly leftJoins: readonly (readonly Edge[])[];
+  /** The columns of the result that repeat a column of a leaf. */
+  readonly copies: readonly (Pick<Key, "leaf" | "sql"> & { readonly name: string })[];
+  /** Whether its rows must be stored before they are used, because they may differ in each run. */
+  readonly isStored: boolean;
+  /** Why it runs as one task. It completes "because …". */
+  readonly indivisible?: string;
+}
+
+/** A part of the work of an operator. */
 export type Step = Work & {
+  /** The position of the operator. */
+  readonly node: number;
+  /** The positions of the steps that it reads. They come before it. */
+  readonly inputs: readonly number[];
+  /** What it does, for the names of tasks. */
+  readonly name: string;
   /** The columns that later steps need. */
   readonly schema: Schema;
   /** The folded names of the columns that depend on the order of rows; see `analysis/approximate.ts`. */
@@ -113,7 +184,7 @@ export type Step = Work & {
   readonly description: string;
 };
 
-/** The step of each node, or the reason why the query can't run. */
+/** The steps of a query, of which the last gives its result, or the reason why the query can't run. */
 export type Analysis = { readonly steps: readonly Step[] } | { readonly refusal: string };
 
 /** A call of the user's function in SQL. */
@@ -150,12 +221,14 @@ export interface PieceNote {
 /** What all partitions of an input share. */
 export type InputFormat =
   | { readonly kind: "pieces" }
+  /** One row, with the number of the partition. */
+  | { readonly kind: "position" }
   | { readonly kind: "files"; readonly schema: Schema }
   | { readonly kind: "bag"; readonly fields: readonly Field<Declared>[] }
   | { readonly kind: "staged"; readonly destination: Destination; readonly schema: Schema };
 
-/** One partition of an input: its pieces, its packs, the pieces of a Bag, or staged pieces. */
-export type InputData = readonly (Piece | RangeOf<Piece> | Pack | BagPiece | StagedFile)[];
+/** One partition of an input: its pieces, its packs, the pieces of a Bag, staged pieces, or its number. */
+export type InputData = readonly (Piece | RangeOf<Piece> | Pack | BagPiece | StagedFile | number)[];
 
 /** What a pass does with its rows, and so the type of its result. */
 export type End =

@@ -2,7 +2,7 @@
 
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { wrongArgument } from "../../../internal/errors.ts";
-import type { Clause, Column, JoinKind, Schema } from "./contract.ts";
+import type { Clause, Column, Edge, JoinKind, Schema } from "./contract.ts";
 
 /** Begins the names that this package gives to its own tables, columns and parameters. */
 export const RESERVED = "__dask_";
@@ -13,8 +13,17 @@ export const TARGET = `${RESERVED}target`;
 /** Begins the names of the columns that have the states of aggregates. */
 export const STATE = `${RESERVED}state_`;
 
+/** The parameter that has the time at which the job began. */
+export const NOW = `${RESERVED}now`;
+
+/** The column of an input of the kind `position`. */
+export const POSITION = `${RESERVED}position`;
+
 /** The names of the two sides of a join. */
 export const SIDES = [`${RESERVED}left`, `${RESERVED}right`] as const;
+
+/** About what a value takes besides its text, and what an item of a list or map takes. */
+export const VALUE_BYTES = 8;
 
 /** The largest precision of DuckDB's decimals. */
 export const DECIMAL_DIGITS_MAX = 38;
@@ -53,7 +62,7 @@ export function folded(name: string): string {
 }
 
 /** Returns the column that `name` means. */
-export function columnOf(schema: Schema, name: string): Column | undefined {
+export function columnOf<T extends Pick<Column, "name">>(schema: readonly T[], name: string): T | undefined {
   return schema.find((column) => folded(column.name) === folded(name));
 }
 
@@ -85,6 +94,18 @@ export function applied(query: string, ...clauses: readonly Clause[]): string {
 /** Returns the query that joins two others. `clause` begins with `on`. */
 export function joined(left: string, how: JoinKind, right: string, clause: Clause): string {
   return `from (${left}) as ${SIDES[0]} ${how} join (${right}) as ${SIDES[1]} ${clause}`;
+}
+
+/** Returns the query for the rows that have a match in `others`, or none. The edges lead from `others`. */
+export function semiJoined(
+  rows: string,
+  how: "semi" | "anti",
+  others: string,
+  edges: readonly Edge[],
+): string {
+  const keys = select(edges.map(({ from }, i) => `${from.sql} as ${RESERVED}key_${i}`));
+  const condition = edges.map(({ to }, i) => `${to.sql} = ${RESERVED}key_${i}`).join(" and ");
+  return joined(rows, how, applied(others, keys), `on ${condition}`);
 }
 
 /** Returns a query in which each of these names stands for the rows of another query. */

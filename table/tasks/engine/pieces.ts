@@ -3,13 +3,10 @@
 import { statSync } from "node:fs";
 import { rowHash } from "../common/comparison.ts";
 import type { Schema, Size } from "../common/contract.ts";
-import { emptyQuery, identifier, literal, named, select } from "../common/sql_text.ts";
+import { cast, emptyQuery, identifier, literal, named, select, VALUE_BYTES } from "../common/sql_text.ts";
 import { formatFor, PIECE, type PieceFormat } from "./piece_formats.ts";
 import type { Session } from "./session.ts";
-import { type Codec, codecOf } from "./stored_types.ts";
-
-/** About what a value takes besides its text, and what an item of a list or map takes. */
-const VALUE_BYTES = 8;
+import { AS_IT_IS, type Codec, codecOf } from "./stored_types.ts";
 
 /** What a pass finds out about some of its rows. */
 export interface Summary extends Size {
@@ -86,6 +83,7 @@ export class PieceFiles {
 
   #reading(paths: readonly string[], more: readonly string[]): string {
     const items = this.schema.map(({ name, type }, i) => {
+      if (this.#codecs[i] === AS_IT_IS) return named(cast(`piece.c${i}`, type), name); // is parsed faster
       // A function of a constant null would have no type.
       const like = `case when piece.c${i} is null then null::${type} end`;
       return named((this.#codecs[i] as Codec).restore(`piece.c${i}`, like), name);

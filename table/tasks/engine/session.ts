@@ -32,6 +32,7 @@ import {
   type Type,
   type Vector,
 } from "./duckdb.ts";
+import { Memo } from "./memo.ts";
 import { parameterOf } from "./to_duckdb.ts";
 
 /** An interruption is lost if the query has not begun, so it is repeated at this interval. */
@@ -68,6 +69,8 @@ export class QueryError extends DistributedError {
 let idle: Instance | undefined;
 /** The names of the functions that each database has. */
 const defined = new WeakMap<Instance, Set<string>>();
+/** The binding's form of recent lists of types. */
+const knownTypes = new Memo<readonly Type[]>(256);
 /** Settles when the tasks that came before have ended. */
 let turn: Promise<unknown> = Promise.resolve();
 
@@ -210,9 +213,10 @@ export class Session {
   }
 
   /** Returns the binding's form of some SQL types. */
-  async typesOf(types: readonly string[]): Promise<Type[]> {
+  async typesOf(types: readonly string[]): Promise<readonly Type[]> {
     if (types.length === 0) return [];
-    return await this.typesOfQuery(`select ${types.map((type) => `null::${type}`).join(", ")}`);
+    const query = `select ${types.map((type) => `null::${type}`).join(", ")}`;
+    return await knownTypes.get(query, () => this.typesOfQuery(query));
   }
 
   /** Returns the binding's form of the types of a query's columns. */

@@ -26,7 +26,8 @@ const struct = (fields: readonly string[]) =>
   `struct_pack(${fields.map((field, i) => `f${i} := ${field}`).join(", ")})`;
 const fieldAt = (value: string, index: number) => `struct_extract_at(${value}, ${index + 1})`;
 
-const AS_IT_IS: Codec = { store: (value) => value, restore: castLike };
+/** The codec of the types that a cast restores. */
+export const AS_IT_IS: Codec = { store: (value) => value, restore: castLike };
 const AS_TEXT: Codec = { store: (value) => `(${value})::VARCHAR`, restore: castLike };
 
 /** For floats: a dictionary would give all NaNs the sign of the first. */

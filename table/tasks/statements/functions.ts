@@ -12,6 +12,9 @@ export const TABLE_FUNCTIONS: readonly string[] = [
 /** The functions that may give another value at each call, and have no other effect. */
 const VOLATILE = /^(?:random|uuid|uuidv4|uuidv7|gen_random_uuid|sleep_ms|pg_sleep)$/;
 
+/** Keywords that read the clock. They are parsed as columns. */
+export const CLOCK_KEYWORDS = /^(?:current_(?:date|time|timestamp)|localtime|localtimestamp)$/;
+
 /** Functions that read the state of a database, although its catalog does not call them volatile. */
 const READS_STATE = /^(?:current_setting|getvariable|txid_current|json_serialize_plan|in_search_path)$/;
 
@@ -63,7 +66,8 @@ export function touchesState(node: Tree): boolean {
 /** Whether a part may give other rows or values each time that it runs. */
 export function isVolatile(root: Part): boolean {
   return partsOf(root).some((part) =>
-    ("sample" in part && part.sample !== null) || VOLATILE.test(calledBy(part as Tree))
+    ("sample" in part && part.sample !== null) || VOLATILE.test(calledBy(part as Tree)) ||
+    CLOCK_KEYWORDS.test(folded((part as Tree).column_names?.join(".") ?? ""))
   );
 }
 
@@ -72,7 +76,9 @@ export function isExpanding(tree: Tree): boolean {
   return nodesOf(tree).some((node) => EXPANDING.test(calledBy(node)));
 }
 
-/** Whether an expression gives strings a collation, which neither their type's name nor a piece would show. */
+/**
+ * Whether an expression gives strings a collation, which neither their type's name nor a piece would show.
+ */
 export function isCollated(node: Tree): boolean {
   if (node.class === "COLLATE") return true;
   if (!/^(?:json_transform|from_json)/.test(calledBy(node))) return false;

@@ -16,6 +16,8 @@ export interface Tree {
   readonly alias?: string;
   /** Of a column, with its qualifiers. */
   readonly column_names?: readonly string[];
+  /** Of a column that is given by its position. */
+  readonly index?: number;
   /** Of a parameter. */
   readonly identifier?: string;
   readonly literal?: { readonly kind: string; readonly text?: string };
@@ -54,6 +56,12 @@ export interface Tree {
   readonly replace_list?: readonly { readonly key: string; readonly value: Tree }[];
   readonly qualified_exclude_list?: readonly unknown[];
   readonly rename_list?: readonly unknown[];
+
+  // The planner's own notes, which DuckDB ignores
+  /** Whether a name is that of a lambda's parameter, and not of a column. */
+  readonly isParameter?: boolean;
+  /** For `IN`: the relation that has the values of its subquery; see `subqueries.ts`. */
+  readonly valuesIn?: string;
 }
 
 /** A term of `ORDER BY`. */
@@ -309,6 +317,72 @@ export function callOf(name: string, ...values: readonly Tree[]): Tree {
     arguments: values.map((expression) => ({ name: "", expression })),
     order_bys: { type: "ORDER_MODIFIER", orders: [] } as Modifier & { orders: [] },
   };
+}
+
+/** Returns `coalesce(…)`. */
+export function coalesceOf(...children: readonly Tree[]): Tree {
+  return { class: "OPERATOR", type: "OPERATOR_COALESCE", children };
+}
+
+/** A condition that always holds. */
+export const TRUE: Tree = {
+  class: "CONSTANT",
+  type: "VALUE_CONSTANT",
+  literal: { kind: "BOOLEAN", text: "true" },
+};
+
+/** `*`. */
+export const STAR: Tree = { class: "STAR", type: "STAR" };
+
+/** `#1`. As an item, it makes DuckDB refuse a query that aggregates, even within a macro or a subquery. */
+export const FIRST_COLUMN: Tree = { class: "POSITIONAL_REFERENCE", type: "POSITIONAL_REFERENCE", index: 1 };
+
+/** Returns `case when <condition> then <value> end`. */
+export function caseOf(condition: Tree, value: Tree): Tree {
+  const otherwise = { ...TRUE, literal: { kind: "NULL_LITERAL", text: "" } };
+  const checks = [{ when_expr: condition, then_expr: value }];
+  return { class: "CASE", type: "CASE_EXPR", case_checks: checks, else_expr: otherwise } as Tree;
+}
+
+/** Returns the operands of `AND` or `OR`. Any other condition is its only operand. */
+export function operandsOf(operator: "AND" | "OR", tree: Tree | null | undefined): Tree[] {
+  if (tree?.type !== `CONJUNCTION_${operator}`) return tree ? [tree] : [];
+  return (tree.children ?? []).flatMap((child) => operandsOf(operator, child));
+}
+
+/** Joins conditions with `AND` or `OR`. Returns `null` for none. */
+export function connected(operator: "AND" | "OR", children: readonly Tree[]): Tree | null {
+  if (children.length < 2) return children[0] ?? null;
+  return { class: "CONJUNCTION", type: `CONJUNCTION_${operator}`, children };
+}
+
+/** Returns what reads a subquery in `FROM`. */
+export function subqueryOf(node: Query, alias: string): From {
+  return { type: "SUBQUERY", alias, sample: null, subquery: { node } };
+}
+
+/** Returns the query for all columns of a table whose names are known. */
+export function selectAll(table: From): Select {
+  return selectOf((table.names ?? []).map((name) => reference(table.alias, name)), table);
+}
+
+/** Returns one of the last clauses of a query. */
+export function modifierOf(query: Query, kind: "DISTINCT" | "ORDER" | "LIMIT"): Modifier | undefined {
+  return query.modifiers.find(({ type }) => type.startsWith(kind));
+}
+
+/** Returns a text that is equal for equal expressions, whatever their aliases. */
+export function identityOf(tree: Tree): string {
+  return JSON.stringify(
+    aliased(tree, ""),
+    (key, value) => key === "alias" && value === "" ? undefined : value,
+  );
+}
+
+/** Returns the tree of an expression that this package has written. */
+export async function parseExpression(session: Session, text: string): Promise<Tree> {
+  const [query] = await parseStatements(session, `select ${text}`);
+  return (query as Select).select_list[0] as Tree;
 }
 
 /** Returns the names that a part may use as columns. */

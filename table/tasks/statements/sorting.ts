@@ -1,10 +1,9 @@
-/** Checks `sort`, and makes the key that divides its rows into ranges. */
+/** Plans a sort, and makes the key that divides its rows into ranges. */
 
-import type { Operator, Schema } from "../common/contract.ts";
+import type { Column, Direction, Work } from "../common/contract.ts";
 import { identifier } from "../common/sql_text.ts";
 import type { DuckDb, Type } from "../engine/duckdb.ts";
 import type { Session } from "../engine/session.ts";
-import { type Checked, columnsNamed, plainNames } from "./checked.ts";
 
 /**
  * The functions that `ORDER BY` applies to a type, and `create_sort_key` does not. Without the first, a month
@@ -17,13 +16,13 @@ const COLLATIONS: Readonly<Record<string, string>> = {
   VARIANT: "variant_comparator",
 };
 
-/** Checks `sort`. */
-export async function checkSort(
+/** Returns the work that sorts rows by some columns, and keeps the first `limit` of them. */
+export async function sortOf(
   session: Session,
-  { order, limit }: Operator & { readonly kind: "sort" },
-  input: Schema,
-): Promise<Checked> {
-  const columns = await columnsNamed(session, input, order.map(([name]) => name));
+  order: readonly (readonly [Column, Direction])[],
+  limit: number | undefined,
+): Promise<Work> {
+  const columns = order.map(([column]) => column);
   const types = await session.typesOf(columns.map(({ type }) => type));
   const terms = columns.map(({ name }, i) => {
     const direction = order[i]?.[1] ?? "asc";
@@ -40,15 +39,7 @@ export async function checkSort(
   const clause = `select * order by ${
     terms.map(({ value, direction }) => `${value} ${direction}`).join(", ")
   }${rest}`;
-  return {
-    schema: input,
-    passes: [limit === undefined ? input : []],
-    plan: (wanted) => ({
-      work: { kind: "sort", key, clause },
-      description: order.map((term) => term.join(" ")).join(", ") + rest,
-      needs: [plainNames([...wanted, ...columns])],
-    }),
-  };
+  return { kind: "sort", key, clause, hasLimit: limit !== undefined };
 }
 
 /** Returns an expression whose sort key has the order that `ORDER BY` gives to `value`. */

@@ -1,0 +1,57 @@
+/** Checks the statement of `query`, and makes a relation of it. */
+
+import type { Operator, Schema } from "../common/contract.ts";
+import { emptyQuery, withTables } from "../common/sql_text.ts";
+import type { Session } from "../engine/session.ts";
+import { planBlock } from "./blocks.ts";
+import { Catalog, haveSameTypes } from "./catalog.ts";
+import { isCollated } from "./functions.ts";
+import { parseSelect, withUniqueTables } from "./guards.ts";
+import type { Relation } from "./relations.ts";
+import { spelledOut } from "./rewrites.ts";
+import { cut, relationOf } from "./subqueries.ts";
+import { nodesOf, printQuery } from "./syntax.ts";
+
+/**
+ * Returns the relation of a statement. It has the columns that DuckDB gives to a table made from it.
+ *
+ * @param node The position of the operator.
+ * @throws {Refusal | QueryError} If the statement can't run.
+ */
+export async function checkStatement(
+  session: Session,
+  { statement, tables }: Operator & { readonly kind: "query" },
+  inputs: readonly Relation[],
+  node: number,
+): Promise<Relation> {
+  const catalog = new Catalog(session, node);
+  const given = await parseSelect(session, statement);
+  const names = new Map(
+    tables.map((name, i) => [name, inputs[i] ? catalog.add(inputs[i]).table_name as string : name]),
+  );
+  const renamed = withUniqueTables(given, names, () => catalog.newName());
+  const standIns = inputs.map(({ schema }, i) => [tables[i] as string, emptyQuery(schema)] as const);
+  const described = await session.describe(withTables(standIns, await printQuery(session, given)));
+  const schema = withNumberedParameters(described, statement.parameters);
+
+  const columns = inputs.flatMap(({ schema }) => schema.map(({ name }) => name));
+  const whole = await spelledOut(session, renamed, columns);
+  // Neither hashes nor pieces know of collations.
+  const hasCollation = nodesOf(whole).some(isCollated);
+  const query = hasCollation ? undefined : await cut(catalog, whole);
+  if (query && haveSameTypes(schema, await catalog.describe(query))) {
+    return relationOf(catalog, query, schema);
+  }
+  const indivisible = hasCollation ? "it has a collation" : "its subqueries would give other types alone";
+  return catalog.newRelation(
+    schema,
+    (wanted) => planBlock(catalog, whole, { output: { schema, wanted }, indivisible, isOpaque: true }),
+  );
+}
+
+/** DuckDB names a column after its expression. There, parameters are shown as `$1`, `$2` and so on. */
+function withNumberedParameters(schema: Schema, parameters: readonly string[]): Schema {
+  const numbered = (text: string, name: string) =>
+    parameters.includes(name) ? `$${parameters.indexOf(name) + 1}` : text;
+  return schema.map(({ name, type }) => ({ name: name.replace(/\$(\w+)/g, numbered), type }));
+}
