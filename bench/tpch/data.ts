@@ -24,13 +24,13 @@ const FILES = 8;
  */
 const ROWS_PER_FILE = 800_000;
 
-/** Returns the tables of a scale; generates them if necessary. They take about 0.5 GB at scale 1. */
+/** Returns the tables of a scale; generates them if necessary. They take about 0.7 GB at scale 1. */
 export async function dataOf(scale: number): Promise<Data> {
   const folder = `${cacheFolder()}/dask-distributed/bench-tpch-${scale}`;
   if (!existsSync(folder)) {
     printLine(`making ${folder}`);
     const partial = `${folder}.partial`;
-    if (existsSync(partial)) await Deno.remove(partial, { recursive: true });
+    // An interrupted run is continued: both writers skip the files that are complete.
     await writeTpch(`${partial}/exact`, scale, FILES * Math.ceil(scale));
     for (const name of TPCH_TABLES) {
       await writeFloats(
@@ -60,7 +60,9 @@ async function writeFloats(from: string, to: string, rowsPerFile: number): Promi
   const count = Math.ceil(rows / rowsPerFile);
   await Deno.mkdir(to, { recursive: true });
   for (const [part, some] of Map.groupBy(files, (_, i) => Math.floor(i * count / files.length))) {
+    if (existsSync(`${to}/${part}.parquet`)) continue;
     const source = `read_parquet([${some.map((path) => `'${path}'`)}])`;
-    await duckdb.rows(`copy (select ${items} from ${source}) to '${to}/${part}.parquet'`);
+    await duckdb.rows(`copy (select ${items} from ${source}) to '${to}/next' (format parquet)`);
+    await Deno.rename(`${to}/next`, `${to}/${part}.parquet`);
   }
 }
