@@ -26,7 +26,7 @@ export async function runSuiteModules(
     cwd: root,
     env: { ...env, NO_COLOR: "1" },
     // Minutes, for a test that hangs. A busy machine takes several times as long as an idle one.
-    limit: suite === "interop" ? 30 : 15,
+    limit: { interop: 30, table: 90 }[suite as string] ?? 15,
   });
   const counts = denoCounts(output) ?? none;
   // A run can fail without a failed test: because of a leak, a module that does not load, or no tests.

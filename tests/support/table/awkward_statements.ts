@@ -103,6 +103,7 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   with w as (from a where id > 5) select x.id, y.id from w x join w y on x.id = y.k - 1 where x.g = 1
   with a as (select k, max(id) as id from a group by k), b(p, q) as (from a) select p, q, c.id from b join c on p = c.k
   with w as (from a) select count(*) from w, (with w as (from c) select id from w) x where w.id = x.id
+  with w as (select distinct k, g from b) select k, (select count(*) from c full join w y using (g) where y.k = x.k) from w x
   with unused as (select s::integer from a) select count(*) from b
   with w as materialized (select id, s::integer as never from a) select count(*) from (select id from a) join b using (id)
   with w as (select id, s::integer as never from a) select count(*) from w x join w y using (id)
