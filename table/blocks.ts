@@ -22,7 +22,7 @@ export async function blockStage(
   steps: readonly Step[],
   partitions: number | undefined,
 ): Promise<Stage> {
-  const stagesOf = (leaf: number) => stages.comparing(steps[leaf]?.approximate ?? []);
+  const stagesOf = (leaf: number) => stages.of(steps[leaf] as Step);
   const broadcastBytes = partitions === undefined ? stages.limits.broadcastBytes : -1;
   const own = inputs.map((input, i) => filtered(input, block.leaves[i] as Leaf));
   const isInPlace = own.length === 1 && block.leaves[0]?.isPreserved && block.indivisible === undefined;

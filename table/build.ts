@@ -53,13 +53,13 @@ export function lastStage({ stages: common, nodes, steps }: CheckedQuery): Promi
       ? given.map((stage, i) => withRowsCompared(stage, before[i] as Step))
       : given;
     const stage = await stageOf(
-      common.comparing(approximateInAll(before)),
+      common.of(step, approximateInAll(before)),
       step,
       nodes[step.node] as Node,
       inputs,
       before,
     );
-    const stages = common.comparing(step.approximate);
+    const stages = common.of(step);
     const mayDiffer = step.kind === "block" && step.isStored;
     stages.isImpure ||= mayDiffer;
     if ((readers.get(index)?.length ?? 0) > 1) {

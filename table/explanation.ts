@@ -6,25 +6,25 @@ import { REPEATABLE } from "./joins.ts";
 import { leafOf, placementOf } from "./placement.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOfFiles } from "./scans.ts";
+import { shownName } from "./stage_names.ts";
 import type { Block, Key, Step } from "./tasks/common/contract.ts";
 
 /** Returns a line for each step of a query, with its inputs indented below it. */
 export function explanationOf(
-  { nodes, steps, stages: { limits: { broadcastBytes } } }: CheckedQuery,
+  { nodes, steps, stages: { names, limits: { broadcastBytes } } }: CheckedQuery,
 ): string {
   const bytes: number[] = [];
   for (const step of steps) bytes.push(bytesAtMost(step, nodes[step.node] as Node, bytes));
   const seen = new Set<number>();
   const linesOf = (index: number, indent: string): string[] => {
     const step = steps[index] as Step;
-    const [only] = step.kind === "block" && step.leaves.length === 1 && !step.indivisible ? step.leaves : [];
-    const name = only ? "filter" : step.name;
-    const head = `${indent}${name} ${step.description}`.trimEnd() +
+    const name = shownName(step);
+    if (name === undefined) return linesOf(step.inputs[0] as number, indent);
+    const head = `${indent}${names.ofStep(step)} ${step.description}`.trimEnd() +
       movesOf(step, nodes[step.node] as Node, broadcastBytes);
-    if (only?.isFiltered === false) return linesOf(step.inputs[0] as number, indent);
     if (seen.has(index)) return [`${head} (as above; computed once)`];
     seen.add(index);
-    if (step.kind !== "block" || only !== undefined) {
+    if (step.kind !== "block" || name === "filter") {
       return [head, ...step.inputs.flatMap((input) => linesOf(input, `${indent}  `))];
     }
     const roles = rolesOf(step, step.inputs.map((input) => bytes[input] as number), broadcastBytes);

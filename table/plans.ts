@@ -9,6 +9,7 @@ import type { Source } from "../formats/common/format.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { currentLimits } from "./limits.ts";
 import type { SqlPart } from "./sql.ts";
+import { StageNames } from "./stage_names.ts";
 import { type Stage, Stages, tableTask } from "./stages.ts";
 import type { Derived, Formula, Operator, QueryNode, Schema, Step, Use } from "./tasks/common/contract.ts";
 import { NOW, RESERVED } from "./tasks/common/sql_text.ts";
@@ -96,7 +97,8 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
   const analysis = await job.runQuietly(check({ nodes, values, use }));
   if ("refusal" in analysis) throw wrongArgument(analysis.refusal);
   const { steps } = analysis;
-  const stages = new Stages(job, values, limits).comparing((steps.at(-1) as Step).approximate);
+  const result = steps.at(-1) as Step;
+  const stages = new Stages(job, values, limits, new StageNames(job.submitter, steps), result).of(result);
   stages.isImpure = origins.some(({ pure }) => pure === false);
   return { stages, nodes: uses.map(({ plan }, i) => ({ plan, packs: packs[i] ?? [] })), steps };
 }

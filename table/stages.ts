@@ -12,6 +12,7 @@ import type { Job } from "../collection/job.ts";
 import { type TaskFunctions, taskFunctionsOf } from "../collection/task_functions.ts";
 import { sum } from "../internal/sum.ts";
 import type { Limits } from "./limits.ts";
+import type { StageNames } from "./stage_names.ts";
 import type {
   Clause,
   Derived,
@@ -20,6 +21,7 @@ import type {
   PassInput,
   Piece,
   Size,
+  Step,
   Values,
 } from "./tasks/common/contract.ts";
 import { applied, RESERVED } from "./tasks/common/sql_text.ts";
@@ -153,6 +155,9 @@ export function sliceOf(stage: Stage, start: number, end: number): Stage {
   };
 }
 
+/** What stages do with their rows, for their names. The others go by the operation, such as `sample`. */
+const ACTIONS: Partial<Record<End["kind"], string>> = { piece: "store", merge: "write" };
+
 /** Makes the task of one partition. */
 export type PassFunction<R> = (data: Partition, more: Omit<PassInput, "data">) => Delayed<R>;
 
@@ -160,13 +165,18 @@ export type PassFunction<R> = (data: Partition, more: Omit<PassInput, "data">) =
 export class Stages {
   readonly job: Job;
   readonly limits: Limits;
+  readonly names: StageNames;
+  /** The step under whose name its tasks are counted. */
+  readonly #step: Step;
   readonly #values: Values;
   /** The columns that its tasks leave out when they compare their rows after a loss. */
   #approximate: readonly string[] = [];
   #shared = { isImpure: false };
 
-  constructor(job: Job, values: Values, limits: Limits) {
+  constructor(job: Job, values: Values, limits: Limits, names: StageNames, step: Step) {
     this.job = job;
+    this.names = names;
+    this.#step = step;
     this.#values = values;
     this.limits = limits;
   }
@@ -180,9 +190,9 @@ export class Stages {
     this.#shared.isImpure = isImpure;
   }
 
-  /** Returns the same for stages that have these approximate columns. */
-  comparing(approximate: readonly string[]): Stages {
-    const stages = new Stages(this.job, this.#values, this.limits);
+  /** Returns the same for the stages of a step, which have these approximate columns. */
+  of(step: Step, approximate: readonly string[] = step.approximate): Stages {
+    const stages = new Stages(this.job, this.#values, this.limits, this.names, step);
     stages.#approximate = approximate;
     stages.#shared = this.#shared;
     return stages;
@@ -240,6 +250,7 @@ export class Stages {
       name: prefix,
       label,
       shared: { sql, formats, values, functions, end, approximate: this.#approximate },
+      settings: { stage: this.names.ofStage(this.#step, ACTIONS[end.kind] ?? name) },
       options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options, annotations },
     });
     return (data, more) => run({ data: numbered(data), ...more } as PassInput) as Delayed<R>;

@@ -3,6 +3,7 @@
 import type { Output, Skipped } from "../../collection/tasks/contract.ts";
 import { partOfBytes, partOfFile, Parts } from "../../collection/tasks/parts.ts";
 import { chunkOf, chunksOfRows, pieceOf as bagPieceOf } from "../../collection/tasks/pieces.ts";
+import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Pass, PassInput, PieceNote, Schema } from "./common/contract.ts";
 import { TARGET } from "./common/sql_text.ts";
@@ -13,6 +14,8 @@ import type { Session } from "./engine/session.ts";
 /** The result of a task. */
 export interface Ended {
   readonly result: object;
+  /** The number of rows that the query has given. */
+  readonly rows: number;
   /** Set if its rows are compared after a recomputation; see `common/comparison.ts`. */
   readonly summaries?: readonly Summary[];
 }
@@ -32,10 +35,12 @@ export async function endPass(
   { index, bounds = [] }: PassInput,
   skipped: Skipped,
 ): Promise<Ended> {
-  const output = (value: unknown) => ({ result: { value, skipped } satisfies Output });
+  const output = (value: unknown, rows: number) => ({ result: { value, skipped } satisfies Output, rows });
   switch (end.kind) {
-    case "rows":
-      return output((await Array.fromAsync(rowsIn(session, await storeQuery(session, query)))).flat());
+    case "rows": {
+      const rows = (await Array.fromAsync(rowsIn(session, await storeQuery(session, query)))).flat();
+      return output(rows, rows.length);
+    }
     case "piece":
     case "divide":
       return await writePieces(
@@ -52,13 +57,18 @@ export async function endPass(
       const summaries = await summarize(session, `from ${table}`, await session.describe(table), approximate);
       return {
         result: bagPieceOf([chunkOf({ rows: [], skipped }), ...chunks.flat()]),
+        rows: sum(chunks.flat(), ({ rows }) => rows),
         summaries: [...summaries.values()],
       };
     }
-    case "write":
-      return output(await (await import("./writers.ts")).writeRows(session, query, end.destination, index));
-    case "merge":
-      return { result: await (await import("./writers.ts")).writeAllRows(session, query, end.destination) };
+    case "write": {
+      const part = await (await import("./writers.ts")).writeRows(session, query, end.destination, index);
+      return output(part, part.rows);
+    }
+    case "merge": {
+      const part = await (await import("./writers.ts")).writeAllRows(session, query, end.destination);
+      return { result: part, rows: part.rows };
+    }
   }
 }
 
@@ -86,7 +96,11 @@ async function writePieces(
     const size = summaries[i] ?? NO_ROWS;
     if (size.rows > 0) parts[position] = partOfFile(path, size, describePiece);
   }
-  return { result: new Parts<PieceNote>(parts, { schema, skipped }), summaries };
+  return {
+    result: new Parts<PieceNote>(parts, { schema, skipped }),
+    rows: sum(summaries, ({ rows }) => rows),
+    summaries,
+  };
 }
 
 function describePiece(nbytes: number): string {

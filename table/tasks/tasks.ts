@@ -4,7 +4,7 @@
  * Tables gives that as the reason.
  */
 
-import type { Analysis, Pass, PassInput, Query } from "./common/contract.ts";
+import type { Analysis, Pass, PassInput, PassSettings, Query } from "./common/contract.ts";
 import { loadDuckDb } from "./engine/duckdb.ts";
 
 /** Checks the query that `method` is to run. */
@@ -14,7 +14,7 @@ export async function checkQuery(method: string, query: Query): Promise<Analysis
 }
 
 /** Runs a pass over one partition. */
-export async function runPass(pass: Pass, input: PassInput): Promise<unknown> {
+export async function runPass(pass: Pass, input: PassInput, settings: PassSettings): Promise<unknown> {
   await loadDuckDb();
-  return await (await import("./pass.ts")).runPass(pass, input);
+  return await (await import("./pass.ts")).runPass(pass, input, settings);
 }

@@ -8,6 +8,7 @@ import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
 import { Client, fireAndForget, type Security, Worker } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { query } from "../../table.ts";
 import {
   abandoningClient,
   browser,
@@ -207,6 +208,26 @@ Deno.test("The dashboard shows the rows of a Bag's steps, in the overview and on
   await shows(page, cells("#progress"), ["summarise", "1,485", "15"]);
   await page.locator("#progress").getByRole("link", { name: "summaries" }).click();
   await shows(page, cells("#job-view"), ["summarise", "1,485", "15"]);
+  assertEquals([await unaccessible(page), problems], [[], []]);
+});
+
+Deno.test("The dashboard shows the rows and time of a Table's stages, under the names in explain()", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, problems, address, security } = await openEmpty(stack);
+  stack.use(await Worker.start(address, { nthreads: 1, security }));
+  const client = stack.use(await Client.connect(address, { security, name: "report" }));
+  const table = query(client, "from range(1500)").derive("slow", "number", ["range"], (n: bigint) => {
+    if (n === 0n) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+    return 1;
+  });
+  const [step] = /^#\d+ derive/.exec(await table.explain()) ?? [];
+  await table.toArray();
+  await client.close();
+  const cells = (view: string) => `${view} [aria-label="Rows by step"] td:nth-child(-n+4)`;
+  const row = [`${step}: rows`, "1,500", "0", /^[1-9][\d.]* s$/];
+  await shows(page, cells("#progress"), row);
+  await page.locator("#progress").getByRole("link", { name: "report" }).click();
+  await shows(page, cells("#job-view"), row);
   assertEquals([await unaccessible(page), problems], [[], []]);
 });
 

@@ -12,7 +12,8 @@ import { none, skipLine } from "../common/summary.ts";
 
 await exitWithCounts(async () => {
   const chromium = await findChromium();
-  if (chromium !== undefined) return await runSuiteModules("browser", Deno.args, { [CHROMIUM]: chromium });
+  const args = ["--no-lock", ...Deno.args]; // a test runs a Table, whose DuckDB must stay out of `deno.lock`
+  if (chromium !== undefined) return await runSuiteModules("browser", args, { [CHROMIUM]: chromium });
   printLine(skipLine("browser tests", "Chromium is not installed"));
   return { ...none, skipped: 1 };
 });

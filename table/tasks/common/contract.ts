@@ -252,6 +252,12 @@ export interface Pass {
   readonly approximate: readonly string[];
 }
 
+/** What a pass needs besides. It does not change the result. */
+export interface PassSettings {
+  /** The name under which the job's record counts the task's rows and time. */
+  readonly stage: string;
+}
+
 /** The argument of a task. */
 export interface PassInput {
   readonly data: Readonly<Record<string, InputData>>;
