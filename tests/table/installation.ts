@@ -99,5 +99,12 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
         /h0\.example/,
       );
     }
+    const [, args] = /^dask (sql ".*?[^\\])$/ms.exec(read("docs/table.md")) ?? [];
+    const { stdout, stderr } = await runToEnd({
+      command: ["sh", "-c", `"$0" run -A jsr:@dask/distributed/dask ${args}`, Deno.execPath()],
+      cwd: folder.path,
+      env,
+    });
+    assertMatch(stdout, /^country +visits\n.*\nFR +1\nNO +2\n$/, stderr);
   });
 });
