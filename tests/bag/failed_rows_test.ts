@@ -96,7 +96,7 @@ Deno.test("The job's record has the rows of each step, and neither it nor a log 
     ["readText", 100, 0],
   ]);
   const shown = jobText(record, Date.now() / 1000);
-  assert(/^check +139 +2 +\d+\/s$/m.test(shown), shown);
+  assert(/^check +139 +2 +[\d.]+ m?s +\d+\/s$/m.test(shown), shown);
   for (const text of [shown, log.join("\n")]) {
     assertStringIncludes(text, `${path}, line 41`);
     assert(!text.includes("secret"), text);

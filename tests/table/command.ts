@@ -28,6 +28,7 @@ Deno.test("dask sql without an address starts a cluster, and reads each format b
   folder.file("b.jsonl", '{"id": 2, "net": 1000.25}\n{"id": 3}\n');
   const ran = await runToEnd({
     cwd: folder.path,
+    env: { TMPDIR: folder.path }, // a worker logs the scratch folders of others that it removes
     command: roleCommand("dask.ts", [
       "sql",
       `-- by city\nselect "City Name", sum(net) as "2024", opened from orders join shops using (shop)
