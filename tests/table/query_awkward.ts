@@ -22,7 +22,7 @@ Deno.test("query", async (t) => {
   const cases = Object.entries(AWKWARD_STATEMENTS).flatMap(([feature, statements]) =>
     statements.map((statement) => ({ feature, statement }))
   );
-  for (const { feature, statement } of gateSample(cases, 30)) {
+  for (const { feature, statement } of gateSample(cases, 50)) {
     await t.step(`gives DuckDB's result for ${feature}: ${statement}`, async () => {
       await database.compare(statement, {}, TINY);
     });

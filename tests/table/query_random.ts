@@ -13,7 +13,7 @@ Deno.test("query gives what one DuckDB gives, for random statements", async (t) 
   await writeAwkwardTables(folder.path, cases[0]?.seed);
   await using cluster = await startCluster();
   using database = await openDatabase(cluster.client, folder.path);
-  for (const { name, statement, limits } of gateSample(cases, 40)) {
+  for (const { name, statement, limits } of gateSample(cases, 60)) {
     await t.step(name, async () => void await database.compare(statement, {}, limits));
   }
 });
