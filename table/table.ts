@@ -271,7 +271,7 @@ export class Table implements AsyncIterable<Row> {
    * result, and computed again if their worker is lost.
    */
   async persist(options: JobOptions = {}): Promise<PersistedTable> {
-    const { stored, result: { schema, approximate }, history, isImpure } = await this.#run(
+    const { stored, result: { schema, approximate, isOrdered }, history, isImpure } = await this.#run(
       "persist",
       options,
       AS_TABLE,
@@ -300,7 +300,7 @@ export class Table implements AsyncIterable<Row> {
     };
     const table = newTable(this.#submitter, {
       method: "persisted",
-      origin: () => ({ kind: "given", schema, approximate }),
+      origin: () => ({ kind: "given", schema, approximate, isOrdered }),
       build(stages) {
         if (isReleased) throw wrongArgument("Cannot run a Table whose persisted rows have been released");
         stages.job.inherit(history);

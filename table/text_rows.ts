@@ -9,8 +9,7 @@ import { lastStage } from "./build.ts";
 import { checkQuery } from "./plans.ts";
 import { type Stage, type Stages, withClauses } from "./stages.ts";
 import { planOf, type Row, type Table } from "./table.ts";
-import type { Piece, Schema, Size } from "./tasks/common/contract.ts";
-import type { Step } from "./tasks/common/contract.ts";
+import type { Piece, Schema, Size, Step } from "./tasks/common/contract.ts";
 import { identifier, named, RESERVED, select } from "./tasks/common/sql_text.ts";
 
 /** The values of a row as text, in the order of the columns. */

@@ -186,7 +186,7 @@ function relationOf(
     isRepeatable: kind === "given"
       ? operator.isFiles === true
       : /^(?:filter|select)$/.test(kind) && inputs.every(({ isRepeatable }) => isRepeatable),
-    isOrdered: kind === "sort" ||
+    isOrdered: kind === "sort" || (kind === "given" && operator.isOrdered === true) ||
       (/^(?:filter|select|derive|limit)$/.test(kind) && inputs[0]?.isOrdered === true),
     async plan(wanted, later) {
       const { work, description, needs } = await checked.plan(wanted, later);

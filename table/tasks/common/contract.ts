@@ -44,7 +44,9 @@ export type Operator =
     readonly kind: "given";
     readonly schema: Schema;
     readonly approximate?: readonly string[];
+    /** Whether it stands for a reader, whose files are checked apart. */
     readonly isFiles?: boolean;
+    readonly isOrdered?: boolean;
   }
   | { readonly kind: "filter"; readonly condition: Formula }
   | { readonly kind: "select"; readonly columns: readonly Assignment[]; readonly keepsOthers: boolean }
@@ -180,6 +182,8 @@ export type Step = Work & {
   readonly schema: Schema;
   /** The folded names of the columns that depend on the order of rows; see `analysis/approximate.ts`. */
   readonly approximate: readonly string[];
+  /** Whether the rows of its relation are sorted. */
+  readonly isOrdered: boolean;
   /** For `explain`. */
   readonly description: string;
 };

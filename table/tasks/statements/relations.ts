@@ -104,7 +104,8 @@ export async function stepsOf(result: Relation): Promise<Filtered[]> {
     const { work, schema, name, description } = draft;
     const inputs = demands.map((input) => positions.get(input) as number);
     const approximate = await draft.approximate(inputs.map((input) => (steps[input] as Filtered).step));
-    const step = { ...work, node: own.relation.node, inputs, schema, name, description, approximate };
+    const { node, isOrdered } = own.relation;
+    const step = { ...work, node, isOrdered, inputs, schema, name, description, approximate };
     positions.set(own, steps.push({ step, conditions }) - 1);
   }
   return steps;
