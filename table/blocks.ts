@@ -31,7 +31,7 @@ export async function blockStage(
     return joined(block, own, 0);
   }
 
-  const leaves = await reducedLeaves(stagesOf, block, own);
+  const leaves = await reducedLeaves(stagesOf, block, own.map((stage) => packed(stages, stage)));
   const placement = placementOf(block, leaves.map(({ estimate }) => estimate), broadcastBytes);
   const { split, hashed, matched } = placement;
   let hashedOn = hashedOnOf(block, leaves, placement);

@@ -35,6 +35,11 @@ import { POSITION, TARGET } from "./tasks/common/sql_text.ts";
  * usual size.
  */
 const SPREAD = { partitions: 8, share: 1 / 4 };
+/**
+ * Each task and each piece costs milliseconds, so a join packs its inputs to this share of the broadcast
+ * limit.
+ */
+const PACKED_SHARE = 1 / 3;
 /** The number of keys that a sort samples for each new partition. */
 const SAMPLES_PER_PARTITION = 64;
 /** The length at which a sampled key is cut, in hexadecimal digits. */
@@ -99,26 +104,40 @@ export function gathered(stages: Stages, stage: Stage, name: string): Stage {
 
 /** Like {@linkcode gathered}, but the one task reads files itself. */
 export function inOneTask(stages: Stages, stage: Stage, name: string): Stage {
-  if (!stage.isScan || lengthOf(stage) === 1) return gathered(stages, stage, name);
-  const [branch] = stage.branches as [Branch];
-  const [input, format] = Object.entries(branch.formats)[0] as [string, InputFormat];
-  if (format.kind !== "files" && lengthOf(stage) > BRANCHES_MAX) {
-    return gathered(stages, stage, name);
-  }
-  // It needs an input of its own, because a task may also read one partition of the same stage.
-  const data = [branch.partitions.flatMap((data) => data[input] ?? [])];
-  const [all] = stages.reading(name, format, data, 0).branches as [Branch];
-  const sql = branch.sql.replaceAll(input, Object.keys(all.formats)[0] as string);
-  return { ...stage, branches: [{ ...all, names: branch.names, sql }], stored: undefined };
+  const isDirect = stage.isScan && (readsFiles(stage) || lengthOf(stage) <= BRANCHES_MAX);
+  return isDirect ? regrouped(stages, stage, (partitions) => [partitions]) : gathered(stages, stage, name);
 }
 
-/** Returns a stage in which small stored partitions share a task. */
+/** Returns a stage in which the small partitions of a scan share a task. */
 export function packed(stages: Stages, stage: Stage): Stage {
-  if (stage.stored === undefined) return stage;
-  const { broadcastBytes, partitionBytes, partitions = SPREAD.partitions } = stages.limits;
-  const limit = Math.min(partitionBytes, Math.max(stage.estimate, broadcastBytes) / partitions);
-  const data = runsBySize(stage.stored, limit).map((run) => run.map(({ piece }) => piece));
-  return { ...stages.reading("join", { kind: "pieces" }, data, stage.estimate), owned: stage.owned };
+  if (!stage.isScan || (stages.job.keepsPartitions && readsFiles(stage))) return stage;
+  const limit = Math.min(stages.limits.broadcastBytes * PACKED_SHARE, stages.limits.partitionBytes);
+  return regrouped(stages, stage, (partitions) => {
+    const average = stage.estimate / partitions.length;
+    const sized = partitions.map((data, i) => ({ data, bytes: stage.stored?.[i]?.bytes ?? average }));
+    return runsBySize(sized, limit).map((run) => run.map(({ data }) => data));
+  });
+}
+
+/** Whether a scan reads files. */
+export function readsFiles({ branches }: Stage): boolean {
+  return Object.values(branches[0]?.formats ?? {}).some(({ kind }) => kind === "files");
+}
+
+/** Returns a scan in which each run of partitions has become one. */
+function regrouped(
+  stages: Stages,
+  scan: Stage,
+  runsOf: (partitions: readonly Partition[]) => (readonly Partition[])[],
+): Stage {
+  const [{ names, sql, formats, partitions }] = scan.branches as [Branch];
+  const [input, format] = Object.entries(formats)[0] as [string, InputFormat];
+  const data = runsOf(partitions).map((run) => run.flatMap((own) => own[input] ?? []));
+  if (data.length === partitions.length) return scan;
+  // It needs an input of its own, because a task may also read the scan as it was.
+  const [branch] = stages.reading("", format, data, 0).branches as [Branch];
+  const renamed = sql.replaceAll(input, Object.keys(branch.formats)[0] as string);
+  return { ...scan, branches: [{ ...branch, names, sql: renamed }], stored: undefined };
 }
 
 /** Returns the route on which rows with equal `keys` meet. */

@@ -3,7 +3,7 @@
  * and by the keys of the selective leaves before it, and is then stored and measured.
  */
 
-import { inOneTask } from "./exchanges.ts";
+import { inOneTask, readsFiles } from "./exchanges.ts";
 import { largestPreserved } from "./placement.ts";
 import { combined, type Stage, type Stages, withClauses } from "./stages.ts";
 import type { Block, Edge, Leaf } from "./tasks/common/contract.ts";
@@ -78,8 +78,10 @@ export async function reducedLeaves(
         sources.some(({ share }) => share <= MISLEADING.share);
       if (!isMisleading && !(await Promise.all(before)).some(isLarge)) return own;
     }
+    // Each task would have to open and check all files of a leaf that is broadcast.
+    const isScattered = !isLarge(own) && leaf !== split && split !== undefined && readsFiles(stage);
     const isKnown = !isFiltered && sources.length === 0 && stage.isScan && stage.rows !== undefined;
-    return isKnown ? own : await stored(stagesOf(leaf), leaves[leaf] as Leaf, own, sources);
+    return isKnown && !isScattered ? own : await stored(stagesOf(leaf), leaves[leaf] as Leaf, own, sources);
   };
   for (const leaf of order) {
     results.set(leaf, reduce(leaf));
