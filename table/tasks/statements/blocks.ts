@@ -63,7 +63,8 @@ export async function planBlock(catalog: Catalog, given: Query, options: BlockOp
   const { session } = catalog;
   const { output, isOpaque = false } = options;
   const uses = new Map<string, Use>();
-  const query = withLeaves(catalog, given, uses);
+  // The subquery of an unused item must not add leaves and edges, whose columns nothing would read.
+  const query = withLeaves(catalog, pruned(given, new Map()), uses);
   const joins = new Joins(uses);
   const { preserved, together } = isOpaque ? { preserved: [], together: [] } : joins.visit(query);
   const needs = new Map<string, readonly string[]>();
