@@ -41,7 +41,8 @@ const INTERRUPT_MS = 20;
 /** The settings of each database, besides its limits. */
 export const SETTINGS: Readonly<Record<string, string>> = {
   threads: "1",
-  async_threads: "0", // by default, each database has four for I/O per core of the machine
+  // For I/O; the default is four per core of the machine. With none, a recursive query of Parquet hangs.
+  async_threads: "1",
   // It lets a reader parse a column as the type of a later cast, so that `2.5::integer` is rounded as text.
   disabled_optimizers: "type_pushdown",
   autoinstall_known_extensions: "false",
