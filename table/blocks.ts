@@ -70,6 +70,7 @@ function joined(
     withTables(
       order.map((leaf, i) => [block.leaves[leaf]?.table as string, queries[i] as string]),
       block.sql,
+      { isMaterialized: block.isRecursive === true },
     );
   return { ...combined(order.map((leaf) => leaves[leaf] as Stage), block.name, sqlOf), hashedOn };
 }

@@ -166,6 +166,11 @@ export interface Block {
   readonly copies: readonly (Pick<Key, "leaf" | "sql"> & { readonly name: string })[];
   /** Whether its rows must be stored before they are used, because they may differ in each run. */
   readonly isStored: boolean;
+  /**
+   * Whether it has a recursion, and so must copy its leaves first. Each round would read them again, and
+   * DuckDB waits forever if it does that with several files and has no threads for I/O.
+   */
+  readonly isRecursive?: boolean;
   /** Why it runs as one task. It completes "because …". */
   readonly indivisible?: string;
 }

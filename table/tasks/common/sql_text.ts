@@ -112,8 +112,10 @@ export function semiJoined(
 export function withTables(
   tables: readonly (readonly [name: string, query: string])[],
   query: string,
+  { isMaterialized = false } = {},
 ): string {
-  const views = tables.map(([name, rows]) => `${identifier(name)} as not materialized (${rows})`);
+  const how = isMaterialized ? "materialized" : "not materialized";
+  const views = tables.map(([name, rows]) => `${identifier(name)} as ${how} (${rows})`);
   return views.length === 0 ? `from (${query})` : `from (with ${views.join(", ")} from (${query}))`;
 }
 

@@ -24,9 +24,11 @@ import {
   connected,
   FIRST_COLUMN,
   isFrom,
+  isQuery,
   mapChildren,
   mentionsOf,
   type Part,
+  partsOf,
   print,
   printQuery,
   type Query,
@@ -128,6 +130,7 @@ export async function planBlock(catalog: Catalog, given: Query, options: BlockOp
     leftJoins: joins.leftJoins.map((list) => list.map((equality) => edges.get(equality)))
       .filter((list): list is Edge[] => list.every((edge) => edge !== undefined && isExact(edge))),
     copies,
+    isRecursive: partsOf(given).some((part) => isQuery(part) && part.type === "RECURSIVE_CTE_NODE"),
     isStored: isOpaque || isVolatile(given),
     ...indivisible !== undefined && { indivisible },
   };

@@ -26,6 +26,7 @@ import {
   type Part,
   partsOf,
   type Query,
+  reference,
   replaced,
   type Select,
   selectAll,
@@ -84,19 +85,21 @@ async function withoutCtes(catalog: Catalog, query: Query): Promise<Query> {
   const uses = partsOf(rest).filter(isUse).length;
   if (uses === 0) return await withoutCtes(catalog, rest);
   const { query_node: body, aliases } = cte.value;
-  const alone = (body: Query): Query => ({
-    ...selectOf([STAR], tableOf(cte.key)),
+  const alone = (body: Query, items: readonly Tree[]): Query => ({
+    ...selectOf(items, tableOf(cte.key)),
     cte_map: { map: [{ ...cte, value: { ...cte.value, query_node: body } } satisfies Cte] },
   });
-  const schema = await catalog.describe(alone(body));
+  const schema = await catalog.describe(alone(body, [STAR]));
   if (schema === undefined) {
     const others = await withoutCtes(catalog, rest);
     return { ...others, cte_map: { map: [cte, ...others.cte_map.map] } };
   }
   let source = subqueryOf(body, "");
   if (uses > 1 || aliases.length > 0 || !isPlain(body)) {
-    const own = await cut(catalog, body);
-    source = catalog.add(relationOf(catalog, own.type === "RECURSIVE_CTE_NODE" ? alone(own) : own, schema));
+    const [own, columns] = [await cut(catalog, body), schema.map(({ name }) => reference(name))];
+    source = catalog.add(
+      relationOf(catalog, own.type === "RECURSIVE_CTE_NODE" ? alone(own, columns) : own, schema),
+    );
   }
   return await withoutCtes(
     catalog,
