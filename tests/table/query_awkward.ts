@@ -136,6 +136,8 @@ Deno.test("query", async (t) => {
       [`from glob('${files.path}/*')`, "glob"],
       [`select id from a where id in (select id from "${path}")`, "other.csv"],
       [`with unused as (from read_blob('${path}')) from a`, "read_blob"],
+      [`with recursive "${path}" as (from "${path}" union select 1) from "${path}"`, "there is no table"],
+      ["with csv as (select 1) from recurring.csv", "there is no table"],
       [`from range((select count(*) from read_csv('${path}')))`, "read_csv"],
       [`from query('from ''${path}''')`, "query"],
       [`from query_table('${path}')`, "query_table"],

@@ -27,6 +27,8 @@ import {
 const QUERIES = /^(?:SELECT|SET_OPERATION|RECURSIVE_CTE)_NODE$/;
 const SOURCES = /^(?:BASE_TABLE|SUBQUERY|JOIN|TABLE_FUNCTION|EXPRESSION_LIST|PIVOT|EMPTY)$/;
 const READ_A_TABLE = "Read files with readParquet, readCsv or readNdjson, and pass that Table to query";
+/** In {@linkcode TableNames}, this stands for `recurring.`, by which a recursion reads its rows so far. */
+const RECURRING = `${RESERVED}recurring.`;
 
 /** The unique name of each table, by the folded name that a statement has for it. */
 export type TableNames = ReadonlyMap<string, string>;
@@ -92,7 +94,8 @@ function checkPart(part: Part): void {
  * @throws {Refusal} If it names any other table, which DuckDB might take for a file.
  */
 export function withUniqueTables(query: Query, tables: TableNames, newName: () => string): Query {
-  const rename = <T extends Part>(part: T, outer: TableNames): T => {
+  /** @param own For a recursion: its names, which only the query after its `UNION` sees. */
+  const rename = <T extends Part>(part: T, outer: TableNames, own: TableNames = new Map()): T => {
     if (isFrom(part) && part.type === "BASE_TABLE") {
       return renamed(mapChildren(part, (child) => rename(child, outer)), outer) as T;
     }
@@ -102,10 +105,15 @@ export function withUniqueTables(query: Query, tables: TableNames, newName: () =
       const [name, before, body] = [newName(), scope, value.query_node];
       scope = new Map(scope).set(folded(key), name);
       if (body.type !== "RECURSIVE_CTE_NODE") return { key: name, value: rename(value, before) };
-      const query_node = rename({ ...body, cte_name: name }, scope);
-      return { key: name, value: { ...rename({ ...value, query_node: null }, scope), query_node } };
+      const names = new Map([[folded(key), name], [RECURRING + folded(key), name]]);
+      const query_node = rename({ ...body, cte_name: name }, before, names);
+      return { key: name, value: { ...rename({ ...value, query_node: null }, before), query_node } };
     });
-    const rest = mapChildren({ ...part, cte_map: null }, (child) => rename(child, scope));
+    const step = part.type === "RECURSIVE_CTE_NODE" ? part.right : undefined;
+    const rest = mapChildren(
+      { ...part, cte_map: null },
+      (child) => rename(child, child === step ? new Map([...scope, ...own]) : scope),
+    );
     return { ...rest, cte_map: { map } } as T;
   };
   return rename(query, tables);
@@ -113,9 +121,9 @@ export function withUniqueTables(query: Query, tables: TableNames, newName: () =
 
 function renamed(table: From, scope: TableNames): From {
   const path = table.qualified_name?.path ?? [];
-  const [given = "", name] = [table.table_name, scope.get(folded(table.table_name ?? ""))];
-  // `recurring.name` has the rows so far of a recursion with `USING KEY`.
+  const given = table.table_name ?? "";
   const isRecurring = path.length === 2 && folded(path[0] ?? "") === "recurring";
+  const name = scope.get((isRecurring ? RECURRING : "") + folded(given));
   if (name === undefined || (path.length !== 1 && !isRecurring)) {
     const known = [...scope.keys()].filter((name) => !name.startsWith(RESERVED)).map((name) => quoted(name));
     const others = known.length > 0 ? `, only ${known.join(", ")}` : "";

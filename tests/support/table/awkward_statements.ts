@@ -211,6 +211,9 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select count(*) from a tablesample reservoir(5 rows), c
   with w as materialized (from a using sample 50% (bernoulli))
     select (select count(*) from w) = (select count(*) from w x join w y using (id))
+  with recursive a as (select id from a where id = 0 union all select id + 1 from a where id < 3) from a
+  with recursive a as (with w as (from a) select min(id) as id from w union select id + 1 from a where id < 3) from a
+  with recursive r(i, v) using key (i) as (select 0, 0 union select i + 1, (select count(*) from recurring.r) from r where i < 3) from r
   with recursive r(i) as (select min(id) from a union select id from r join a on id = i + 2) select i, s from r join b on id = i
   with recursive r(id, depth) as (select id, 0 from c union all select b.id, depth + 1 from r join b on b.k = r.id where depth < 2)
     select depth, count(*) from r group by depth`),
