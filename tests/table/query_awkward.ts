@@ -138,6 +138,7 @@ Deno.test("query", async (t) => {
       [`with unused as (from read_blob('${path}')) from a`, "read_blob"],
       [`with recursive "${path}" as (from "${path}" union select 1) from "${path}"`, "there is no table"],
       ["with csv as (select 1) from recurring.csv", "there is no table"],
+      [`select "(select min(id) from '${path}') + sum"(1) over ()`, "no window function"],
       [`from range((select count(*) from read_csv('${path}')))`, "read_csv"],
       [`from query('from ''${path}''')`, "query"],
       [`from query_table('${path}')`, "query_table"],

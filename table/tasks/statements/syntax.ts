@@ -3,6 +3,7 @@
  * here, so they are copied and changed, and never made from nothing unless that is all of their kind.
  */
 
+import { quoted } from "../../../formats/common/reader.ts";
 import { literal } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
 
@@ -46,6 +47,7 @@ export interface Tree {
 
   // Lambdas
   readonly lhs?: Tree;
+  /** `"SINGLE_ARROW"` is no lambda, but the operator `->` of JSON. */
   readonly syntax_type?: string;
 
   // Stars. `expr` is also the body of a lambda.
@@ -241,6 +243,7 @@ export async function parseStatements(session: Session, text: string): Promise<Q
     String(json),
     (key, value, context?: { source?: string }) => {
       if (key.startsWith("query_location")) return undefined;
+      if (isPart(value) && isExpression(value)) return printable(value);
       // DuckDB refuses -1 where it wrote -1.0.
       return typeof value === "number" && `${value}` !== context?.source
         ? rawJSON(context?.source as string)
@@ -256,6 +259,22 @@ export async function parseStatements(session: Session, text: string): Promise<Q
       ? "the columns of a PIVOT must be known before rows are read. List them, as in ON year IN (2025, 2026)"
       : "only a SELECT statement can run. To store its rows, call writeParquet on the result",
   );
+}
+
+/**
+ * Returns an expression in a form that DuckDB prints without changing its meaning.
+ *
+ * @throws {Refusal} If it has none.
+ */
+function printable(node: Tree): Tree {
+  const { function_name = "", children: [, field] = [] } = node;
+  // DuckDB does not quote this name, so any SQL in it would run unchecked.
+  if (node.class === "WINDOW" && !/^\w+$/.test(function_name)) {
+    throw new Refusal(`there is no window function ${quoted(function_name)}`);
+  }
+  // It doubles the apostrophe of `(x)."it's"`, but not of `x['it''s']`.
+  const isMisprinted = node.type === "STRUCT_EXTRACT" && field?.literal?.text?.includes("'");
+  return isMisprinted ? { ...node, type: "ARRAY_EXTRACT" } : node;
 }
 
 /** Returns the SQL of a query. */
