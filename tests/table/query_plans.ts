@@ -45,6 +45,8 @@ Deno.test("The plan of a statement", async (t) => {
       "select id, region from users left join visits using (user_id)",
     "a full join": "select id, topic from visits full join pages using (page_id)",
     "a window function": "select id, rank() over (partition by page_id order by id) as place from visits",
+    "a left join from a generated series":
+      "select range, id from range(1000) left join visits on page_id = range",
     "DISTINCT": "select distinct page_id, day from visits",
     "ORDER BY": "select id from visits order by page_id, id",
     "EXCEPT": "select id from visits except select user_id from users",

@@ -112,6 +112,7 @@ function inPlaceOf({ alias, sample, column_name_alias = [] }: From, source: From
 }
 
 async function cutSource(catalog: Catalog, source: From): Promise<From> {
+  if (source.type === "JOIN") return await withTablesAsOuterSides(catalog, source);
   const { column_name_alias: renames = [], sample } = source;
   const alias = source.alias || catalog.newName();
   const renamed = (schema: Schema) =>
@@ -132,6 +133,25 @@ async function cutSource(catalog: Catalog, source: From): Promise<From> {
   const view = await viewOf(catalog, query, schema);
   if (view !== undefined) return { ...subqueryOf(view, alias), sample, names, isView: true };
   return { ...catalog.add(relationOf(catalog, query, schema)), alias, sample };
+}
+
+/**
+ * Makes a relation of a constant, such as a calendar, whose rows an outer join keeps. Only a relation can be
+ * split, and without that the other side would have to be read by one task.
+ */
+async function withTablesAsOuterSides(catalog: Catalog, join: From): Promise<From> {
+  const asTable = async (side: From, kinds: RegExp): Promise<From> => {
+    const query = selectOf([STAR], side);
+    const isDue = kinds.test(join.join_type ?? "") && side.type !== "JOIN" && qualifierOf(side) !== "" &&
+      isConstant(catalog, query) && !isConstant(catalog, selectOf([STAR], join));
+    const schema = isDue ? await catalog.describe(query) : undefined;
+    return schema ? { ...catalog.add(relationOf(catalog, query, schema)), alias: qualifierOf(side) } : side;
+  };
+  return {
+    ...join,
+    left: await asTable(join.left as From, /^(?:LEFT|SEMI|ANTI|FULL)$/),
+    right: await asTable(join.right as From, /^(?:RIGHT|FULL)$/),
+  };
 }
 
 /** Whether each task can compute a query for itself. */

@@ -189,6 +189,10 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select k, count(*) from (select k from a union all select 1 union all select k from nothing) group by k
   select x.k, c.id from (select k from a union all select n from b) x join c using (k)`),
   "PIVOT, UNNEST and table functions": lines(`
+  select v, count(a.id) from (values (1), (1), (9), (null)) x(v) left join a on k = v group by all
+  select range, id from a right join range(-2, 3) on k = range and g = 1
+  select * from a full join (select unnest([1, 9]) as k) using (k)
+  select x, id from unnest([1, 9]) x(k) left join a using (k) anti join one on one.id = a.id
   pivot (select g, k, id from a) on g in (0, 1) using sum(id) group by k
   select * from (select g, s, id from a) pivot (count(*) for g in (1, 2)) order by id
   unpivot (select id, k, n from a) on k, n
