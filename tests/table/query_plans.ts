@@ -47,6 +47,8 @@ Deno.test("The plan of a statement", async (t) => {
     "a window function": "select id, rank() over (partition by page_id order by id) as place from visits",
     "a left join from a generated series":
       "select range, id from range(1000) left join visits on page_id = range",
+    "a window function over JSON's ->": `select id, max(j -> 'd') over (partition by page_id)::varchar as last
+      from (select *, json_object('d', day) as j from visits)`,
     "DISTINCT": "select distinct page_id, day from visits",
     "ORDER BY": "select id from visits order by page_id, id",
     "EXCEPT": "select id from visits except select user_id from users",

@@ -150,7 +150,7 @@ function resolved(
     if (/^(?:STAR|POSITIONAL_REFERENCE)$/.test(node.class) || calledBy(node) === "alias") {
       throw new Unsplittable("an expression depends on the positions or the names of columns");
     }
-    if (node.class === "LAMBDA") {
+    if (node.class === "LAMBDA" && node.syntax_type !== "SINGLE_ARROW") {
       const own = nodesOf(node.lhs).flatMap(({ column_names = [] }) => column_names.map(folded));
       return mapChildren(node, (part) => resolved(part as Tree, scope, aliases, [...parameters, ...own]));
     }
