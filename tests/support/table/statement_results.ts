@@ -24,7 +24,11 @@ export async function expectedOf(reference: Reference, statement: string): Promi
   const clauses = lastClauses(statement);
   return {
     rows,
-    assertColumns: async (table) => assertEquals(Object.entries(await table.schema()), columns, statement),
+    async assertColumns(table) {
+      // An object lists names such as "2024" first, so `schema()` can't show their positions.
+      const expected = Object.entries(Object.fromEntries(columns));
+      assertEquals(Object.entries(await table.schema()), expected, statement);
+    },
     async assertRows(table) {
       const items = columns.map(([name, type], i) => [
         `c${i}`,
