@@ -172,7 +172,7 @@ export async function refuseOwnInputs(sink: Sink, inputs: readonly string[]): Pr
     if (!isReplaced(url) && !isReplaced(await realUrl(url))) return;
     throw refusal(
       sink,
-      `that would replace ${displayUrl(url)}, which this Bag reads. Write to another place`,
+      `that would replace ${displayUrl(url)}, which this job reads. Write to another place`,
     );
   });
 }

@@ -65,7 +65,7 @@ export async function readManifest(storage: Storage, file: FileInfo): Promise<Ma
   if (fields["format"] === 1 && isList(fields["parts"]) && isList(fields["escaped"])) {
     return fields as unknown as Manifest;
   }
-  const reason = "the list of a Bag's output is damaged, or was written by a later release. Delete it, and " +
+  const reason = "the list of a job's output is damaged, or was written by a later release. Delete it, and " +
     "write the folder again with { overwrite: true }.";
   throw new BadFileError(file, undefined, reason);
 }

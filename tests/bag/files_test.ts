@@ -30,9 +30,9 @@ Deno.test("A Bag reads back the parts that it has written, and replaces only tho
   const again = readCsv(client, `${folder}/csv`, { columns });
   await Deno.symlink(`${folder}/csv`, `${folder}/link`);
   const linked = readCsv(client, `${folder}/link`);
-  await assertRejects(() => linked.writeCsv(`${folder}/csv`), TypeError, "which this Bag reads");
+  await assertRejects(() => linked.writeCsv(`${folder}/csv`), TypeError, "which this job reads");
   for (const same of [`${folder}/csv/`, relative(".", `${folder}/csv`), `${folder}/link`]) {
-    await assertRejects(() => again.writeCsv(same), TypeError, "which this Bag reads");
+    await assertRejects(() => again.writeCsv(same), TypeError, "which this job reads");
   }
   await again.writeParquet(`${folder}/parquet`);
   await readParquet(client, `${folder}/parquet`, { columns }).writeNdjson(`${folder}/json`, {
