@@ -1,7 +1,9 @@
 /** `dask sql` as a process, on a cluster that it starts and on one with TLS. */
 
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { gzipSync } from "node:zlib";
+import { inTermsOfFlags } from "../../cli/commands/sql/advice.ts";
+import { tablesOf } from "../../cli/commands/sql/inputs.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { Security } from "../../mod.ts";
@@ -181,10 +183,31 @@ Deno.test("dask sql on a given cluster", async (t) => {
       .concat("--option", "days.format=csv", "--option", "days.dateFormat=MM/DD/YYYY");
     const failed = await sql(...args);
     assertEquals([failed.code, failed.stdout], [1, ""]);
-    assertMatch(failed.stderr, /^dask: .*days\.txt, line 3: "soon".* pass --option NAME.badRows=skip\.\n$/);
+    assertMatch(failed.stderr, /^dask: .*days\.txt, line 3: "soon".* pass --option days.badRows=skip\.\n$/);
     const skipped = await sql(...args, "--option", "days.badRows=skip");
     assertEquals(cellsOf(skipped.stdout), [["2024-01-02"]]);
     assertStringIncludes(skipped.stderr, "Skipped 1 bad row");
+  });
+
+  await t.step("has advice in terms of its own flags and tables", async () => {
+    const [good, blank] = [folder.file("good/a.csv", "id\n1\n"), folder.file("blank.csv", "")];
+    folder.file("bad/a.csv", "id\n1\n2,3\n");
+    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank })
+      .map(([name, path]) => ({ name, paths: [path], format: "csv" as const, options: {} }));
+    const cases: [statement: string, advice: string, output?: string][] = [
+      ['from x, "Y 1"', ", pass --option 'Y 1.badRows=skip'."],
+      ["from blank", "Pass --columns"],
+      ["describe x", "For the types of a table, select typeof(columns(*)) from it"],
+      ["create table t as from x", "To store its rows, add --output PATH"],
+      ["select current_setting('threads')", "Write the value into the statement"],
+      ["from x where id = $1", "a statement can't have parameters"],
+      ["from x", "To write one file, give it an ending such as .csv", blank],
+    ];
+    for (const [statement, advice, output = `${folder.path}/advice`] of cases) {
+      const table = query(cluster.client, statement, tablesOf(cluster.client, inputs));
+      const { message } = await assertRejects(() => table.writeCsv(output), Error);
+      assertStringIncludes(inTermsOfFlags(message, inputs), advice);
+    }
   });
 
   await t.step("refuses a wrong statement with exit code 2", async () => {

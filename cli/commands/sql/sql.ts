@@ -70,7 +70,7 @@ export async function runSql(args: readonly string[]): Promise<undefined> {
     }
   } catch (error) {
     if (signal.aborted) runtime.exit(128 + constants.signals[signal.reason as "SIGINT" | "SIGTERM"]);
-    if (error instanceof Error) error.message = inTermsOfFlags(error.message);
+    if (error instanceof Error) error.message = inTermsOfFlags(error.message, inputs);
     throw error;
   }
   return undefined;
