@@ -13,7 +13,7 @@ import { identifier, POSITION, RESERVED, TARGET, withTables } from "./tasks/comm
  * Returns the stage of a block.
  *
  * @param steps Those of the inputs.
- * @param partitions If set, leaves are hashed into this many partitions, however small they are.
+ * @param partitions If set, the two leaves are hashed into this many partitions, whatever their sizes.
  */
 export async function blockStage(
   stages: Stages,
@@ -31,7 +31,9 @@ export async function blockStage(
     return joined(block, own, 0);
   }
 
-  const leaves = await reducedLeaves(stagesOf, block, own.map((stage) => packed(stages, stage)));
+  const leaves = partitions === undefined
+    ? await reducedLeaves(stagesOf, block, own.map((stage) => packed(stages, stage)))
+    : own;
   const placement = placementOf(block, leaves.map(({ estimate }) => estimate), broadcastBytes);
   const { split, hashed, matched } = placement;
   let hashedOn = hashedOnOf(block, leaves, placement);

@@ -14,7 +14,6 @@ import {
   type Route,
   shuffled,
 } from "./exchanges.ts";
-import { join } from "./joins.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { scanOf } from "./scans.ts";
 import {
@@ -31,8 +30,8 @@ import { approximateInAll, comparedRows } from "./tasks/common/comparison.ts";
 import type { Derived, Step, Work } from "./tasks/common/contract.ts";
 import { applied } from "./tasks/common/sql_text.ts";
 
-/** The steps of one query. Each nests one or two subqueries, and DuckDB refuses a depth of 1,000. */
-const QUERY_STEPS_MAX = 200;
+/** The subqueries in the query of one task. Each may nest others, and DuckDB refuses a depth of 1,000. */
+const SUBQUERIES_MAX = 200;
 
 /**
  * Returns the stage that has the result of a query. Steps that don't need each other run at the same time.
@@ -65,7 +64,7 @@ export function lastStage({ stages: common, nodes, steps }: CheckedQuery): Promi
     if ((readers.get(index)?.length ?? 0) > 1) {
       return stages.readingStored("shared", (await stages.measured(stage, "shared")).stored);
     }
-    const isLong = stage.branches.some(({ names }) => names.length >= QUERY_STEPS_MAX);
+    const isLong = stage.branches.some(({ sql }) => sql.split(/\bfrom \(/i).length > SUBQUERIES_MAX);
     return mayDiffer || isLong ? await stages.measured(stage, "steps") : stage;
   };
   for (const [index, step] of steps.entries()) {
@@ -76,9 +75,8 @@ export function lastStage({ stages: common, nodes, steps }: CheckedQuery): Promi
 }
 
 /** Whether a step may turn exact columns into ones that are not compared after a recomputation. */
-function hidesChanges({ kind, name, approximate }: Step): boolean {
-  const computes = kind === "block" || kind === "concat" || name === "select" || name === "withColumns";
-  return kind === "groups" || (approximate.length > 0 && computes);
+function hidesChanges({ kind, approximate }: Step): boolean {
+  return kind === "groups" || (approximate.length > 0 && (kind === "block" || kind === "concat"));
 }
 
 /** Makes the tasks that run `derive` add their rows to their checksums. `stage` is that of the step. */
@@ -99,7 +97,7 @@ async function stageOf(
   inputs: readonly Stage[],
   before: readonly Step[],
 ): Promise<Stage> {
-  const [input, right] = inputs as [Stage, Stage];
+  const input = inputs[0] as Stage;
   const { name } = step;
   switch (step.kind) {
     case "files":
@@ -115,13 +113,8 @@ async function stageOf(
         [step.clause],
         step.call && { ...step.call, ...plan.derived } as Derived,
       );
-    case "groups": {
-      const stage = await grouped(stages, input, name, step, plan.partitions);
-      // The method `window` may replace its own keys.
-      return plan.method === "Table.window" ? { ...stage, hashedOn: undefined } : stage;
-    }
-    case "join":
-      return await join(stages, [input, right], step, plan.partitions);
+    case "groups":
+      return await grouped(stages, input, name, step, plan.partitions);
     case "sort":
       return await sorted(stages, input, step, plan.partitions);
     case "limit":

@@ -2,7 +2,6 @@
 
 import { sum } from "../internal/sum.ts";
 import { bytesText } from "../internal/units.ts";
-import { REPEATABLE } from "./joins.ts";
 import { leafOf, placementOf } from "./placement.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
 import { bytesOfFiles } from "./scans.ts";
@@ -20,14 +19,15 @@ export function explanationOf(
     const step = steps[index] as Step;
     const name = shownName(step);
     if (name === undefined) return linesOf(step.inputs[0] as number, indent);
-    const head = `${indent}${names.ofStep(step)} ${step.description}`.trimEnd() +
-      movesOf(step, nodes[step.node] as Node, broadcastBytes);
+    const { partitions } = (nodes[step.node] as Node).plan;
+    const head = `${indent}${names.ofStep(step)} ${step.description}`.trimEnd() + movesOf(step, partitions);
     if (seen.has(index)) return [`${head} (as above; computed once)`];
     seen.add(index);
     if (step.kind !== "block" || name === "filter") {
       return [head, ...step.inputs.flatMap((input) => linesOf(input, `${indent}  `))];
     }
-    const roles = rolesOf(step, step.inputs.map((input) => bytes[input] as number), broadcastBytes);
+    const sizes = step.inputs.map((input) => bytes[input] as number);
+    const roles = rolesOf(step, sizes, partitions === undefined ? broadcastBytes : -1);
     return [
       head,
       ...step.inputs.flatMap((input, i) => [`${indent}  ${roles[i]}`, ...linesOf(input, `${indent}    `)]),
@@ -44,12 +44,10 @@ function bytesAtMost(step: Step, { packs }: Node, before: readonly number[]): nu
   return isFew ? 0 : sum(step.inputs, (input) => before[input] as number);
 }
 
-function movesOf(step: Step, { plan: { partitions } }: Node, broadcastBytes: number): string {
-  if (partitions !== undefined) return `; shuffles into ${partitions} partitions`;
+function movesOf(step: Step, partitions: number | undefined): string {
   if (step.kind === "block" && step.indivisible) return `; runs as one task, because ${step.indivisible}`;
-  if (step.kind !== "join") return "";
-  const side = ["", "the right side", "a side"][REPEATABLE[step.how].length];
-  return side ? `; broadcasts ${side} of up to ${bytesText(broadcastBytes)}, or else shuffles` : "; shuffles";
+  const isShuffle = step.kind === "groups" || step.kind === "sort" || step.name === "join";
+  return isShuffle && partitions !== undefined ? `; shuffles into ${partitions} partitions` : "";
 }
 
 /** Says how each leaf of a block would reach the tasks, if it kept this size. */
@@ -57,7 +55,9 @@ function rolesOf(block: Block, bytes: readonly number[], broadcastBytes: number)
   const { split, hashed, matched } = placementOf(block, bytes, broadcastBytes);
   const shown = (keys: readonly Key[]) =>
     `[${keys.map(({ sql }) => sql.replace(/^"(\w+)"$/, "$1")).join(", ")}]`;
-  const unlessSmall = `, or broadcast if at most ${bytesText(broadcastBytes)} are left`;
+  const unlessSmall = broadcastBytes < 0
+    ? ""
+    : `, or broadcast if at most ${bytesText(broadcastBytes)} are left`;
   const roleOf = (leaf: number): string => {
     const keys = hashed.find((keys) => leafOf(keys) === leaf);
     const edges = matched.find((edges) => edges[0]?.to.leaf === leaf);
@@ -75,6 +75,6 @@ function rolesOf(block: Block, bytes: readonly number[], broadcastBytes: number)
       : "broadcast";
   };
   return block.leaves.map(({ label, isFiltered }, leaf) =>
-    `${label || "subquery"}: ${isFiltered ? "filtered, " : ""}${roleOf(leaf)}`
+    `${label && `${label}: `}${isFiltered ? "filtered, " : ""}${roleOf(leaf)}`
   );
 }

@@ -59,7 +59,7 @@ export async function shuffledJointly(
     { length: count },
     (_, i): Group => new Map(hashed.map((keys, side) => [leafOf(keys), sides[side]?.[i] ?? []])),
   );
-  const fair = Math.max(bytes / count, limits.partitionBytes / 8);
+  const fair = partitions === undefined ? Math.max(bytes / count, limits.partitionBytes / 8) : Infinity;
   const divided = groups.map((group) => dividedGroup(stagesOf, block, group, fair));
   const even = groups.filter((_, i) => divided[i] === undefined);
   const all = [

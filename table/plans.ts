@@ -84,9 +84,10 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
     });
     return { text: texts.join(""), parameters };
   };
-  const nodes = uses.map(({ plan: { method, origin }, inputs }, i): QueryNode => ({
+  const nodes = uses.map(({ plan: { method, origin, partitions }, inputs }, i): QueryNode => ({
     method,
     inputs,
+    hasPartitions: partitions !== undefined,
     operator: typeof origin === "function" ? origin(formulaOf) : {
       kind: "files",
       source: toBytes(origin, "source"),

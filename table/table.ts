@@ -216,7 +216,7 @@ export class Table implements AsyncIterable<Row> {
   /**
    * Joins the rows whose keys are equal; `NULL` equals nothing. A key with the same name on both sides
    * becomes one column, and other names must differ. A side that turns out small is sent to all workers.
-   * Joins run in the order in which they are written.
+   * The planner chooses the order of a chain of joins, and tests later filters before it.
    */
   join(right: Table, on: JoinKeys, options: JoinOptions = {}): Table {
     checkArgument("Table.join", "right", right, TABLE);

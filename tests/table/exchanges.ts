@@ -53,8 +53,8 @@ Deno.test("A Table stores each row of large files once, and fits its partitions 
     await check(joined(large), `select sum(id) as total from ${ALL}`, { readParquet_shuffle: 6, join: 8 });
   });
 
-  await t.step("and broadcasts a side that turns out small when it is divided", async () => {
-    const tasks = { readParquet_shuffle: 3, join: 1, readParquet_aggregate: 3 };
+  await t.step("and broadcasts a side that turns out small when it is filtered", async () => {
+    const tasks = { readParquet_join: 3, readParquet_aggregate: 3 };
     await check(joined(some), `select sum(id) as total from ${SOME}`, tasks);
   });
 });

@@ -131,9 +131,9 @@ Deno.test("Table", async (t) => {
       sum: "sum(id + 9007199254740993)",
       mean: "avg(amount) + count(*)",
       span: "max(to_days(k))",
+      cities: "count(distinct city)",
     };
     const whole = {
-      cities: "count(distinct city)",
       mode: "mode(city || '' order by id)",
       mean: "wavg(k, k)",
     };
@@ -189,7 +189,7 @@ Deno.test("Table", async (t) => {
   });
 
   await t.step("broadcasts a side that turns out small, and shuffles large ones", async () => {
-    const wide = sales.select({ key: "id", text: "repeat(city, 3000)" }); // about 50 MB
+    const wide = sales.select({ key: "id", text: "unnest([repeat(city, 3000)])" }); // 50 MB before the join
     const joined = (right: Table) =>
       wide.join(right.select("key", { other: "text" }), "key").aggregate([], { n: "count_if(text = other)" });
     for (

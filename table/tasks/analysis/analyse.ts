@@ -1,33 +1,27 @@
 /**
- * Checks a query without reading a row. It goes forwards to find the columns of each node, and then backwards
- * to find those that are needed, and the conditions that can rule out files. Only the readers depend on the
- * files; the rest depends on their columns, and so is cached.
+ * Checks a query without reading a row. Each operator is checked alone, so that an error names its method,
+ * and becomes a statement for the planner in `statements/`. Only the readers depend on the files; the rest
+ * depends on their columns, and so is cached.
  */
 
 import { createHash } from "node:crypto";
 import { toBytes } from "../../../collection/tasks/pieces.ts";
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Analysis, Operator, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
-import { columnOf, NOW, typeHas } from "../common/sql_text.ts";
+import { NOW, typeHas } from "../common/sql_text.ts";
 import type { Type } from "../engine/duckdb.ts";
 import { Memo } from "../engine/memo.ts";
 import { QueryError, type Session, withSession } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
-import { checkAggregate } from "./aggregates.ts";
-import { approximateColumns } from "./approximate.ts";
-import { type Checked, checkNames, columnsNamed, describe, plainNames } from "./checked.ts";
-import { checkConcat, checkJoin, checkLimit, checkSort } from "./combinations.ts";
-import { Refusal } from "../statements/syntax.ts";
-import {
-  type Condition,
-  type Filtered,
-  newRelation,
-  type Relation,
-  stepsOf,
-} from "../statements/relations.ts";
+import { Catalog } from "../statements/catalog.ts";
+import { type Filtered, newRelation, type Relation, stepsOf } from "../statements/relations.ts";
 import { checkStatement } from "../statements/statement.ts";
-import { checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
-import { checkFiles } from "./sources.ts";
+import { Refusal } from "../statements/syntax.ts";
+import { checkNames, columnsNamed, type Compiled, compiled, describe, plainNames } from "./checked.ts";
+import { checkConcat, checkJoin, checkSort } from "./combinations.ts";
+import { nested, type Operand, united } from "./nesting.ts";
+import { checkAggregate, checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
+import { checkFiles, type Reader } from "./sources.ts";
 
 /** The types whose values DuckDB would change in a Parquet file, or that other programs could not read. */
 const NOT_IN_PARQUET = /\b(?:INTERVAL|UNION|TUPLE|BIT|BIGNUM|TIME WITH TIME ZONE)\b/;
@@ -62,7 +56,7 @@ async function blaming<T>(method: string, work: () => Promise<T>): Promise<T> {
 }
 
 async function analyse(session: Session, query: Query): Promise<Step[]> {
-  const readers = new Map<number, Checked>();
+  const readers = new Map<number, Reader>();
   const nodes = [...query.nodes];
   for (const [index, { method, operator }] of query.nodes.entries()) {
     if (operator.kind !== "files") continue;
@@ -86,63 +80,84 @@ async function cachedSteps(session: Session, query: Query): Promise<readonly Fil
 }
 
 async function resultOf(session: Session, { nodes, use }: Query): Promise<Relation> {
-  const relations: Relation[] = [];
+  const readers = Map.groupBy(nodes.flatMap(({ inputs }) => inputs), (index) => index);
+  const [operands, tables] = [[] as Operand[], new Map<string, Relation>()];
   for (const [index, node] of nodes.entries()) {
-    const [{ method, operator }, inputs] = [node, node.inputs.map((input) => relations[input] as Relation)];
-    const relation = await blaming(method, async () => {
-      if (operator.kind === "query") return await checkStatement(session, operator, inputs, index);
-      const checked = await check(session, operator, inputs.map(({ schema }) => schema), index);
-      return relationOf(node, index, checked, inputs);
-    });
-    relations.push(relation);
+    const inputs = node.inputs.map((input) => operands[input] as Operand);
+    const catalog = new Catalog(session, index, tables);
+    const { relation, view } = await blaming(node.method, () => operandOf(catalog, node, inputs));
+    // Files are cheaper to read again, with the columns and folders of each use, than to store.
+    const isRepeatable = relation.isRepeatable ||
+      (/^(?:filter|select)$/.test(node.operator.kind) && inputs[0]?.relation.isRepeatable === true);
+    const isShared = !isRepeatable && (readers.get(index)?.length ?? 0) > 1;
+    operands.push({ relation: { ...relation, isRepeatable }, view: isShared ? undefined : view });
   }
-  const result = relations.at(-1) as Relation;
-  await checkUse(session, use, result.schema);
-  return result;
+  const { relation } = operands.at(-1) as Operand;
+  await checkUse(session, use, relation.schema);
+  return relation;
 }
 
-async function check(
-  session: Session,
-  operator: Exclude<Operator, { kind: "query" }>,
-  inputs: readonly Schema[],
-  id: number,
-): Promise<Checked> {
-  const [input = [], right = []] = inputs;
+async function operandOf(
+  catalog: Catalog,
+  { method, operator, hasPartitions = false }: QueryNode,
+  inputs: readonly Operand[],
+): Promise<Operand> {
+  const { session, node } = catalog;
+  const relations = inputs.map(({ relation }) => relation);
+  const schemas = relations.map(({ schema }) => schema);
+  const [input = [], right = []] = schemas;
+  const of = (checked: Compiled) => nested(catalog, checked, inputs, hasPartitions);
   switch (operator.kind) {
     case "files":
       throw new Error("A reader is checked before the other steps");
     case "given":
-      checkNames(operator.schema, "Choose another");
-      return {
-        schema: await describe(session, operator.schema, "select *"),
-        passes: [],
-        plan: (wanted) => ({
-          work: { kind: "given" },
-          description: plainNames(wanted).join(", "),
-          needs: [],
-        }),
-      };
-    case "filter":
-      return await checkFilter(session, operator, input);
-    case "select":
-      return await checkSelect(session, operator, input);
+      return { relation: await checkGiven(catalog, operator, method) };
+    case "query":
+      return { relation: await checkStatement(catalog, operator, relations) };
     case "derive":
-      return await checkDerive(session, operator, input, id);
+      return { relation: await checkDerive(session, operator, relations[0] as Relation, node) };
+    case "filter":
+      return await of(await checkFilter(session, operator, input));
+    case "select":
+      return await of(await checkSelect(session, operator, input));
     case "aggregate":
-      return await checkAggregate(session, operator.by, operator.columns, input);
+      return await of(await checkAggregate(session, operator, input));
     case "distinct":
-      return await checkAggregate(session, plainNames(input), [], input);
+      return await of(compiled(input, "select distinct *"));
     case "window":
-      return await checkWindow(session, operator, input);
+      return await of(await checkWindow(session, operator, input));
     case "join":
-      return await checkJoin(session, operator, input, right);
+      return await of(await checkJoin(session, operator, input, right));
     case "sort":
-      return await checkSort(session, operator, input);
+      return await of(await checkSort(session, operator, input));
     case "limit":
-      return checkLimit(operator, input);
+      return await of(compiled(input, `limit ${operator.count}`));
     case "concat":
-      return await checkConcat(session, inputs);
+      return united(catalog, await checkConcat(session, schemas), inputs);
   }
+}
+
+/** Checks rows that come from files, a Bag or `persist`. */
+async function checkGiven(
+  { session, node }: Catalog,
+  { schema, approximate = [], isFiles = false, isOrdered = false }: Operator & { readonly kind: "given" },
+  name: string,
+): Promise<Relation> {
+  checkNames(schema, "Choose another");
+  return newRelation({
+    schema: await describe(session, schema, "select *"),
+    node,
+    isRepeatable: isFiles,
+    isOrdered,
+    plan: (wanted) => ({
+      work: { kind: "given" },
+      schema: wanted,
+      name,
+      description: plainNames(wanted).join(", "),
+      inputs: [],
+      approximate: () => approximate,
+    }),
+  });
 }
 
 /** Throws if the result has a column that its use can't take. */
@@ -169,40 +184,4 @@ async function checkUse(session: Session, use: Use, schema: Schema): Promise<voi
     const form = use.kind === "files" ? "text" : "values";
     schema.forEach(({ name }, i) => toJavaScript(session.duckdb, name, types[i] as Type, form));
   }
-}
-
-function relationOf(
-  { method, operator }: QueryNode,
-  node: number,
-  checked: Checked,
-  inputs: readonly Relation[],
-): Relation {
-  const { kind } = operator;
-  const { schema, passes, conditions: own = [] } = checked;
-  return newRelation({
-    schema,
-    node,
-    // Files are cheaper to read again, with the columns and folders of each use, than to store.
-    isRepeatable: kind === "given"
-      ? operator.isFiles === true
-      : /^(?:filter|select)$/.test(kind) && inputs.every(({ isRepeatable }) => isRepeatable),
-    isOrdered: kind === "sort" || (kind === "given" && operator.isOrdered === true) ||
-      (/^(?:filter|select|derive|limit)$/.test(kind) && inputs[0]?.isOrdered === true),
-    async plan(wanted, later) {
-      const { work, description, needs } = await checked.plan(wanted, later);
-      const reads = inputs.map((relation, side) => {
-        const mayPass = ({ columns }: Condition) =>
-          columns.length > 0 && columns.every((name) => columnOf(passes[side] ?? [], name));
-        return { relation, columns: needs[side] ?? [], conditions: [...own, ...later].filter(mayPass) };
-      });
-      return {
-        work,
-        schema: wanted,
-        name: method.replace("Table.", ""),
-        description,
-        inputs: reads,
-        approximate: (steps) => approximateColumns(operator, checked, steps),
-      };
-    },
-  });
 }

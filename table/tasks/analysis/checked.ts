@@ -1,31 +1,30 @@
 /** What the check of an operator finds, and the parts that the checks share. */
 
 import { quoted } from "../../../formats/common/reader.ts";
-import type { Clause, Column, Schema, Work } from "../common/contract.ts";
+import type { Clause, Column, Schema } from "../common/contract.ts";
 import { applied, columnOf, emptyQuery, folded, identifier, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
-import type { Condition } from "../statements/relations.ts";
 import { Refusal } from "../statements/syntax.ts";
 
-/** An operator whose columns are known. */
-export interface Checked {
+/** An operator that has passed its check. */
+export interface Compiled {
   readonly schema: Schema;
-  /**
-   * For each input: the columns on which a condition may be tested before this operator, instead of after.
-   */
-  readonly passes: readonly Schema[];
-  /** The conditions that it puts on its own input. */
-  readonly conditions?: readonly Condition[];
-  /** Plans the work that gives exactly the columns `wanted`, which are some of `schema`. */
-  plan(wanted: Schema, conditions: readonly Condition[]): Planned | Promise<Planned>;
+  /** The `SELECT` that gives its rows. It reads each input by its {@linkcode inputName}. */
+  readonly statement: string;
+  /** For a join: the names of the keys of each input. */
+  readonly joinKeys?: readonly (readonly string[])[];
+  /** Whether it may take sorted rows in any order. */
+  readonly ignoresOrder?: boolean;
 }
 
-/** The work of an operator. */
-export interface Planned {
-  readonly work: Work;
-  readonly description: string;
-  /** For each input: the names that the work may use as its columns. */
-  readonly needs: readonly (readonly string[])[];
+/** Returns the name by which the statement of an operator reads one of its inputs. */
+export function inputName(position: number): string {
+  return `${RESERVED}side_${position}`;
+}
+
+/** Returns the operator that applies a clause to its only input, and so gives the columns `schema`. */
+export function compiled(schema: Schema, clause: Clause): Compiled {
+  return { schema, statement: `from ${inputName(0)} ${clause}` };
 }
 
 /** Returns the columns that some clauses make of the columns `input`. */
@@ -62,9 +61,4 @@ export function checkNames(columns: readonly { readonly name: string }[], advice
 /** Returns the names of some columns, unquoted. */
 export function plainNames(columns: readonly { readonly name: string }[]): string[] {
   return columns.map(({ name }) => name);
-}
-
-/** Returns the columns as keys of a shuffle, which are expressions. */
-export function keysOf(columns: Schema): Schema {
-  return columns.map(({ name, type }) => ({ name: identifier(name), type }));
 }

@@ -2,22 +2,11 @@
 
 import { quoted } from "../../../formats/common/reader.ts";
 import type { Column, Operator, Schema } from "../common/contract.ts";
-import {
-  cast,
-  columnOf,
-  emptyQuery,
-  folded,
-  identifier,
-  joined,
-  named,
-  namesOf,
-  select,
-  SIDES,
-} from "../common/sql_text.ts";
+import { columnOf, emptyQuery, folded, identifier, named, select, withTables } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
-import { type Checked, columnsNamed, plainNames } from "./checked.ts";
-import { sortOf } from "../statements/sorting.ts";
+import { areOfOneFamily } from "../statements/keys.ts";
 import { Refusal } from "../statements/syntax.ts";
+import { columnsNamed, type Compiled, compiled, inputName, plainNames } from "./checked.ts";
 
 type Of<Kind> = Operator & { readonly kind: Kind };
 
@@ -25,10 +14,7 @@ type Of<Kind> = Operator & { readonly kind: Kind };
 interface JoinKey {
   readonly left: Column;
   readonly right: Column;
-  /**
-   * A shuffle casts both to this type, because equal values of different types have different hashes. The
-   * comparison must not: for wide decimals, the cast drops digits.
-   */
+  /** The type that holds the values of both. */
   readonly type: string;
 }
 
@@ -38,7 +24,7 @@ export async function checkJoin(
   { on, how }: Of<"join">,
   left: Schema,
   right: Schema,
-): Promise<Checked> {
+): Promise<Compiled> {
   const lefts = await columnsNamed(session, left, on.map(([name]) => name));
   const rights = await columnsNamed(session, right, on.map(([, name]) => name));
   const keys: JoinKey[] = [];
@@ -52,41 +38,24 @@ export async function checkJoin(
     throw new Refusal(`both sides have the column ${quoted(twice.name)}. Rename or drop one with select`);
   }
 
-  const of = (side: 0 | 1, { name }: Column) => `${SIDES[side]}.${identifier(name)}`;
-  const items = new Map([
+  const of = (side: 0 | 1, { name }: Column) => `${inputName(side)}.${identifier(name)}`;
+  const items = [
     ...left.map((column) => {
       const key = how === "full" ? merged.find((key) => key.left === column) : undefined;
-      return [
-        column.name,
-        key ? `coalesce(${of(0, key.left)}, ${of(1, key.right)})` : of(0, column),
-      ] as const;
+      return named(key ? `coalesce(${of(0, key.left)}, ${of(1, key.right)})` : of(0, column), column.name);
     }),
-    ...added.map((column) => [column.name, of(1, column)] as const),
+    ...added.map((column) => named(of(1, column), column.name)),
+  ];
+  // Without casts, the planner could not hash some keys. With only those, wide decimals would lose digits.
+  const conditions = keys.flatMap(({ left, right, type }) => [
+    `${of(0, left)} = ${of(1, right)}`,
+    ...areOfOneFamily([left.type, right.type]) ? [] : [`${of(0, left)}::${type} = ${of(1, right)}::${type}`],
   ]);
-  const condition = keys.map(({ left, right }) => `${of(0, left)} = ${of(1, right)}`);
-  const clauseFor = (names: readonly string[]) =>
-    `on ${condition.join(" and ")} ${select(names.map((name) => named(items.get(name) as string, name)))}`;
-  const hashed = (side: "left" | "right") =>
-    keys.map((key) => ({ name: `${identifier(key[side].name)}::${key.type}`, type: key.type }));
-  return {
-    schema: await session.describe(
-      joined(emptyQuery(left), how, emptyQuery(right), clauseFor([...items.keys()])),
-    ),
-    passes: [how === "full" ? [] : left, how === "inner" ? added : []],
-    plan: (wanted) => ({
-      work: {
-        kind: "join",
-        how,
-        keys: [hashed("left"), hashed("right")],
-        clause: clauseFor(plainNames(wanted)),
-      },
-      description: `${how}, on ${on.map((pair) => pair.join(" = ")).join(" and ")}`,
-      needs: [
-        plainNames([...wanted, ...lefts]),
-        plainNames([...wanted.filter(({ name }) => columnOf(added, name)), ...rights]),
-      ],
-    }),
-  };
+  const from = `${inputName(0)} ${how} join ${inputName(1)} on ${conditions.join(" and ")}`;
+  const statement = `${select(items)} from ${from}`;
+  const standIns = [left, right].map((schema, i) => [inputName(i), emptyQuery(schema)] as const);
+  const schema = await session.describe(withTables(standIns, statement));
+  return { schema, statement, joinKeys: [lefts, rights].map(plainNames) };
 }
 
 async function joinKey(session: Session, left: Column, right: Column): Promise<JoinKey> {
@@ -111,48 +80,14 @@ export async function checkSort(
   session: Session,
   { order, limit }: Of<"sort">,
   input: Schema,
-): Promise<Checked> {
-  const columns = await columnsNamed(session, input, order.map(([name]) => name));
-  const work = await sortOf(session, columns.map((column, i) => [column, order[i]?.[1] ?? "asc"]), limit);
-  const description = order.map((term) => term.join(" ")).join(", ") +
-    (limit === undefined ? "" : ` limit ${limit}`);
-  return {
-    schema: input,
-    passes: [limit === undefined ? input : []],
-    plan: (wanted) => ({ work, description, needs: [plainNames([...wanted, ...columns])] }),
-  };
+): Promise<Compiled> {
+  await columnsNamed(session, input, order.map(([name]) => name));
+  const terms = order.map(([name, direction]) => `${identifier(name)} ${direction}`);
+  return compiled(input, `order by ${terms.join(", ")}${limit === undefined ? "" : ` limit ${limit}`}`);
 }
 
-/** Checks `limit`. */
-export function checkLimit({ count }: Of<"limit">, input: Schema): Checked {
-  return {
-    schema: input,
-    passes: [[]],
-    plan: (wanted) => ({
-      work: { kind: "limit", clause: select(namesOf(wanted)), count },
-      description: String(count),
-      needs: [plainNames(wanted)],
-    }),
-  };
-}
-
-/** Checks `concat`, which is SQL's `UNION ALL BY NAME`. */
-export async function checkConcat(session: Session, inputs: readonly Schema[]): Promise<Checked> {
+/** Checks `concat`, which is SQL's `UNION ALL BY NAME`, and returns its columns. */
+export function checkConcat(session: Session, inputs: readonly Schema[]): Promise<Schema> {
   const distinct = new Set(inputs.map((input) => `(${emptyQuery(input)})`));
-  const schema = await session.describe([...distinct].join(" union all by name "));
-  const clauseFor = (input: Schema, wanted: Schema) =>
-    select(
-      wanted.map(({ name, type }) =>
-        named(cast(columnOf(input, name) ? identifier(name) : "null", type), name)
-      ),
-    );
-  return {
-    schema,
-    passes: inputs.map((input) => input.filter(({ name, type }) => columnOf(schema, name)?.type === type)),
-    plan: (wanted) => ({
-      work: { kind: "concat", clauses: inputs.map((input) => clauseFor(input, wanted)) },
-      description: "",
-      needs: inputs.map(() => plainNames(wanted)),
-    }),
-  };
+  return session.describe([...distinct].join(" union all by name "));
 }

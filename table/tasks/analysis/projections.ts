@@ -1,28 +1,20 @@
-/** Checks the operators that keep the rows of their input, or some of them, and compute columns. */
+/** Checks the operators that have expressions of the user. */
 
 import type { Assignment, Column, Formula, Operator, Schema } from "../common/contract.ts";
-import { columnOf, folded, identifier, named, namesOf, RESERVED, select } from "../common/sql_text.ts";
+import { folded, identifier, named, namesOf, RESERVED, select } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { callText } from "../engine/user_functions.ts";
-import { type Checked, checkNames, columnsNamed, describe, keysOf, plainNames } from "./checked.ts";
 import { isExpanding } from "../statements/functions.ts";
-import {
-  callOf,
-  mentionsOf,
-  operandsOf,
-  print,
-  reference,
-  Refusal,
-  rewritten,
-  type Tree,
-} from "../statements/syntax.ts";
+import { newRelation, type Relation } from "../statements/relations.ts";
+import { mentionsOf, print, reference, Refusal, rewritten, type Tree } from "../statements/syntax.ts";
+import { checkNames, columnsNamed, type Compiled, compiled, describe, plainNames } from "./checked.ts";
 import { parse, type Parsed, shown } from "./formulas.ts";
 
 type Of<Kind> = Operator & { readonly kind: Kind };
 
 /** A column of a `select` clause. */
-export interface Item extends Parsed {
+interface Item extends Parsed {
   readonly name: string;
 }
 
@@ -31,22 +23,10 @@ export async function checkFilter(
   session: Session,
   { condition }: Of<"filter">,
   input: Schema,
-): Promise<Checked> {
-  const { sql, tree } = await parse(session, condition, input);
-  await describe(session, input, `select * where ${sql}`);
-  return {
-    schema: input,
-    passes: [input],
-    conditions: operandsOf("AND", tree).map((tree) => ({
-      tree,
-      columns: mentionsOf(tree).filter((name) => columnOf(input, name)),
-    })),
-    plan: (wanted) => ({
-      work: { kind: "rows", clause: `${select(namesOf(wanted))} where ${sql}` },
-      description: shown(condition.text),
-      needs: [[...plainNames(wanted), ...mentionsOf(tree)]],
-    }),
-  };
+): Promise<Compiled> {
+  const clause = `select * where ${(await parse(session, condition, input)).sql}`;
+  await describe(session, input, clause);
+  return compiled(input, clause);
 }
 
 /** Checks `select` and `withColumns`. */
@@ -54,28 +34,40 @@ export async function checkSelect(
   session: Session,
   { columns, keepsOthers }: Of<"select">,
   input: Schema,
-): Promise<Checked> {
+): Promise<Compiled> {
   const own = await itemsOf(session, columns, input);
   const items = keepsOthers ? withItems(input, own) : own;
-  return {
-    schema: await describeByRow(session, input, items),
-    passes: [
-      input.filter(({ name }) => items.some((item) => item.name === name && item.sql === identifier(name))),
-    ],
-    plan(wanted) {
-      const { clause, needs } = pruned(items, wanted);
-      return { work: { kind: "rows", clause }, description: plainNames(own).join(", "), needs: [needs] };
-    },
-  };
+  return compiled(await describeByRow(session, input, items), select(listOf(items)));
 }
 
-/** Checks `derive`. `id` must be unique in the query. */
+/** Checks `aggregate`. */
+export async function checkAggregate(
+  session: Session,
+  { by, columns }: Of<"aggregate">,
+  input: Schema,
+): Promise<Compiled> {
+  const keys = await columnsNamed(session, input, by);
+  checkNames([...keys, ...columns], "Choose another");
+  const items = [...plainNames(keys).map(copyOf), ...await itemsOf(session, columns, input)];
+  const clause = `${select(listOf(items))} group by ${namesOf(keys).join(", ") || "()"}`;
+  const schema = await describe(session, input, clause);
+  if (schema.length !== items.length) throw new Refusal("an expression must give one column");
+  return { ...compiled(schema, clause), ignoresOrder: true };
+}
+
+/**
+ * Checks `derive`. It is a relation of its own, because the planner copies and moves the expressions of a
+ * statement.
+ *
+ * @param node The position of the operator.
+ */
 export async function checkDerive(
   session: Session,
   { column: given, inputs }: Of<"derive">,
-  input: Schema,
-  id: number,
-): Promise<Checked> {
+  relation: Relation,
+  node: number,
+): Promise<Relation> {
+  const { schema: input, isOrdered } = relation;
   checkNames([given], "Choose another");
   const column = (await describe(session, [given], "select *"))[0] as Column;
   const values: Item[] = [];
@@ -86,23 +78,30 @@ export async function checkDerive(
   for (const [i, type] of (await session.typesOf(inputTypes)).entries()) {
     toJavaScript(session.duckdb, shown((inputs[i] as Formula).text), type);
   }
-  const call = { id, column, inputTypes };
+  const call = { id: node, column, inputTypes };
+  const item = named(callText(call, values.map(({ sql }) => sql)), column.name);
   const trees = values.map(({ tree }) => tree);
-  const item = {
-    name: column.name,
-    sql: callText(call, values.map(({ sql }) => sql)),
-    tree: callOf("derive", ...trees),
+  const isOther = (name: string) => folded(name) !== folded(column.name);
+  const plan: Relation["plan"] = (wanted, later) => {
+    const others = wanted.filter(({ name }) => isOther(name));
+    // An input that multiplies the rows can't be left out, even if nobody reads the column.
+    const isCalled = others.length < wanted.length || trees.some(isExpanding);
+    const items = wanted.map(({ name }) => isOther(name) ? identifier(name) : item);
+    if (isCalled && !items.includes(item)) items.push(item);
+    return {
+      work: { kind: "rows", clause: select(items), ...isCalled && { call } },
+      schema: wanted,
+      name: "derive",
+      description: column.name,
+      inputs: [{
+        relation,
+        columns: [...plainNames(others), ...isCalled ? mentionsOf(trees) : []],
+        conditions: later.filter(({ columns }) => columns.every(isOther)),
+      }],
+      approximate: ([before]) => before?.approximate.filter(isOther) ?? [],
+    };
   };
-  const items = withItems(input, [item]);
-  const others = input.filter(({ name }) => folded(name) !== folded(column.name));
-  return {
-    schema: items.map(({ name }) => columnOf(others, name) ?? column),
-    passes: [others],
-    plan(wanted) {
-      const { clause, needs } = pruned(items, wanted);
-      return { work: { kind: "rows", clause, call }, description: column.name, needs: [needs] };
-    },
-  };
+  return newRelation({ schema: withColumns(input, [column]), node, isRepeatable: false, isOrdered, plan });
 }
 
 /** Checks `window`. Its keys are put before those of each `OVER`. */
@@ -110,8 +109,8 @@ export async function checkWindow(
   session: Session,
   { by, columns }: Of<"window">,
   input: Schema,
-): Promise<Checked> {
-  const keys = await columnsNamed(session, input, by);
+): Promise<Compiled> {
+  await columnsNamed(session, input, by);
   const byKeys = (node: Tree): Tree | undefined =>
     node.class === "WINDOW"
       ? { ...node, partitions: [...by.map((name) => reference(name)), ...node.partitions ?? []] }
@@ -122,22 +121,12 @@ export async function checkWindow(
     own.push({ name, tree, sql: await print(session, tree) });
   }
   const items = withItems(input, own);
-  return {
-    schema: await describeByRow(session, input, items, "Add OVER, as in sum(x) over ()"),
-    passes: [keys.filter(({ name }) => !own.some((item) => folded(item.name) === folded(name)))],
-    plan(wanted) {
-      const { clause, needs } = pruned(items, wanted);
-      return {
-        work: { kind: "groups", keys: keysOf(keys), clause },
-        description: `${plainNames(own).join(", ")} by [${by.join(", ")}]; shuffles whole groups`,
-        needs: [[...by, ...needs]],
-      };
-    },
-  };
+  const schema = await describeByRow(session, input, items, "Add OVER, as in sum(x) over ()");
+  return compiled(schema, select(listOf(items)));
 }
 
 /** Parses the columns that an operator computes. */
-export async function itemsOf(
+async function itemsOf(
   session: Session,
   columns: readonly Assignment[],
   input: Schema,
@@ -155,12 +144,12 @@ export async function itemsOf(
 }
 
 /** Returns the item that keeps a column. */
-export function copyOf(name: string): Item {
+function copyOf(name: string): Item {
   return { name, sql: identifier(name), tree: reference(name) };
 }
 
 /** Returns the texts of items in a `select` clause. */
-export function listOf(items: readonly Pick<Item, "name" | "sql">[]): string[] {
+function listOf(items: readonly Item[]): string[] {
   return items.map(({ name, sql }) => named(sql, name));
 }
 
@@ -169,10 +158,10 @@ export function listOf(items: readonly Pick<Item, "name" | "sql">[]): string[] {
  *
  * @throws {Refusal} If one has an aggregate, even within a macro.
  */
-export async function describeByRow(
+async function describeByRow(
   session: Session,
   input: Schema,
-  items: readonly Pick<Item, "name" | "sql">[],
+  items: readonly Item[],
   advice = "Use aggregate or window",
 ): Promise<Schema> {
   // Beside an aggregate, DuckDB refuses any plain column.
@@ -187,24 +176,12 @@ export async function describeByRow(
   }
 }
 
-/** Returns the items for all columns of `input`, where `own` replace those of their names, or follow. */
+/** Returns the items for all columns of `input`, and `own`. */
 function withItems(input: Schema, own: readonly Item[]): Item[] {
-  const all = [...input.map(({ name }) => copyOf(name)), ...own];
-  return [...new Map(all.map((item) => [folded(item.name), item])).values()];
+  return withColumns(plainNames(input).map(copyOf), own);
 }
 
-/** Returns the clause that gives at least the columns `wanted`, and the names that it uses. */
-function pruned(items: readonly Item[], wanted: Schema): { clause: string; needs: string[] } {
-  const needs = new Set<string>();
-  const kept: Item[] = [];
-  // An item may use the result of an earlier one.
-  for (const item of items.toReversed()) {
-    // One that multiplies the rows can't be left out even if nobody reads its column.
-    if (
-      columnOf(wanted, item.name) === undefined && !needs.has(folded(item.name)) && !isExpanding(item.tree)
-    ) continue;
-    kept.push(item);
-    for (const name of mentionsOf(item.tree)) needs.add(folded(name));
-  }
-  return { clause: select(listOf(kept.reverse())), needs: [...needs] };
+/** Returns the columns `input`, where `own` replace those of their names, or follow. */
+function withColumns<T extends Pick<Column, "name">>(input: readonly T[], own: readonly T[]): T[] {
+  return [...new Map([...input, ...own].map((column) => [folded(column.name), column])).values()];
 }

@@ -12,14 +12,21 @@ import { QueryError, type Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf, withPathColumns } from "../files/path_columns.ts";
 import { columnWithOtherFields, parquetSchema, refuseWideDecimals } from "../files/parquet_files.ts";
 import { textSchema } from "../files/text_files.ts";
-import { type Checked, checkNames, describe, plainNames } from "./checked.ts";
-import type { Condition } from "../statements/relations.ts";
+import { checkNames, describe, plainNames } from "./checked.ts";
+import type { Condition, Draft } from "../statements/relations.ts";
 import { print, Refusal } from "../statements/syntax.ts";
 
 const NEEDS_A_BAG = "This file needs a Bag: read it as one, and pass that to fromBag";
 
+/** Files whose columns are known. */
+export interface Reader {
+  readonly schema: Schema;
+  /** Plans the reading of the columns `wanted`, from the files whose rows may fulfil the conditions. */
+  plan(wanted: Schema, conditions: readonly Condition[]): Promise<Pick<Draft, "work" | "description">>;
+}
+
 /** Checks a reader. Each of its packs has one split. */
-export async function checkFiles(session: Session, operator: Operator & { kind: "files" }): Promise<Checked> {
+export async function checkFiles(session: Session, operator: Operator & { kind: "files" }): Promise<Reader> {
   const source = fromBytes(operator.source) as Source;
   const splits = operator.packs.flatMap((pack) => [...fromBytes(pack) as Set<Split>]);
   const own = source.format === "parquet"
@@ -39,7 +46,6 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
   const schema = await describe(session, columns, "select *");
   return {
     schema,
-    passes: [],
     async plan(wanted, conditions) {
       const [first] = splits;
       const other = first?.format === "parquet" && await columnWithOtherFields(session, first, wanted);
@@ -57,7 +63,7 @@ export async function checkFiles(session: Session, operator: Operator & { kind: 
       const paths = displayUrl(source.paths[0] ?? "") + (source.paths.length > 1 ? ", …" : "");
       const description = `${paths}; ${read} of ${all} files; columns [${plainNames(wanted).join(", ")}]`;
       const share = source.format === "parquet" ? Math.max(wanted.length, 1) / schema.length : 1;
-      return { work: { kind: "files", packs, share }, description, needs: [] };
+      return { work: { kind: "files", packs, share }, description };
     },
   };
 }

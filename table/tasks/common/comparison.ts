@@ -1,7 +1,8 @@
 /**
  * How the rows of a recomputed task are compared with the lost ones. The checksum is a sum of the hashes of
- * rows, so their order does not count. It leaves out approximate columns (`analysis/approximate.ts`), and the
- * states of aggregates. These would hide a change in what `derive` has returned in the same task, so it also
+ * rows, so their order does not count. It leaves out the states of aggregates, and *approximate* columns: the
+ * floating-point numbers and lists that come from an aggregate or a window function, which may take its rows
+ * in another order. These would hide a change in what `derive` has returned in the same task, so it also
  * covers the rows that go into them.
  */
 

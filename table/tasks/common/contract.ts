@@ -72,6 +72,8 @@ export interface QueryNode {
   readonly operator: Operator;
   /** The positions of the nodes that it reads. They come before it. */
   readonly inputs: readonly number[];
+  /** Whether it has the option `partitions`, which the client applies to the steps of this node. */
+  readonly hasPartitions?: boolean;
 }
 
 /** What becomes of the rows of a query. Each use allows other types. */
@@ -105,13 +107,6 @@ export type Work =
      * keys by which the rows between them can be shuffled.
      */
     readonly split?: { readonly partial: Clause; readonly final: readonly Clause[]; readonly keys?: Schema };
-  }
-  /** Its clause follows `from <left> join <right>`; see `joined`. */
-  | {
-    readonly kind: "join";
-    readonly how: JoinKind;
-    readonly keys: readonly [Schema, Schema];
-    readonly clause: Clause;
   }
   /** `key` is an expression whose bytes are in the order of the rows. */
   | { readonly kind: "sort"; readonly key: string; readonly clause: Clause; readonly hasLimit: boolean }
@@ -185,7 +180,7 @@ export type Step = Work & {
   readonly name: string;
   /** The columns that later steps need. */
   readonly schema: Schema;
-  /** The folded names of the columns that depend on the order of rows; see `analysis/approximate.ts`. */
+  /** The folded names of the columns that depend on the order of rows; see `comparison.ts`. */
   readonly approximate: readonly string[];
   /** Whether the rows of its relation are sorted. */
   readonly isOrdered: boolean;

@@ -2,7 +2,7 @@
 
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { wrongArgument } from "../../../internal/errors.ts";
-import type { Clause, Column, Edge, JoinKind, Schema } from "./contract.ts";
+import type { Clause, Column, Edge, Schema } from "./contract.ts";
 
 /** Begins the names that this package gives to its own tables, columns and parameters. */
 export const RESERVED = "__dask_";
@@ -18,9 +18,6 @@ export const NOW = `${RESERVED}now`;
 
 /** The column of an input of the kind `position`. */
 export const POSITION = `${RESERVED}position`;
-
-/** The names of the two sides of a join. */
-export const SIDES = [`${RESERVED}left`, `${RESERVED}right`] as const;
 
 /** About what a value takes besides its text, and what an item of a list or map takes. */
 export const VALUE_BYTES = 8;
@@ -91,11 +88,6 @@ export function applied(query: string, ...clauses: readonly Clause[]): string {
   return clauses.reduce((input, clause) => `from (${input}) as ${RESERVED}rows ${clause}`, query);
 }
 
-/** Returns the query that joins two others. `clause` begins with `on`. */
-export function joined(left: string, how: JoinKind, right: string, clause: Clause): string {
-  return `from (${left}) as ${SIDES[0]} ${how} join (${right}) as ${SIDES[1]} ${clause}`;
-}
-
 /** Returns the query for the rows that have a match in `others`, or none. The edges lead from `others`. */
 export function semiJoined(
   rows: string,
@@ -105,7 +97,7 @@ export function semiJoined(
 ): string {
   const keys = select(edges.map(({ from }, i) => `${from.sql} as ${RESERVED}key_${i}`));
   const condition = edges.map(({ to }, i) => `${to.sql} = ${RESERVED}key_${i}`).join(" and ");
-  return joined(rows, how, applied(others, keys), `on ${condition}`);
+  return `from (${rows}) as ${RESERVED}left ${how} join (${applied(others, keys)}) on ${condition}`;
 }
 
 /** Returns a query in which each of these names stands for the rows of another query. */

@@ -15,6 +15,7 @@ import {
   withTables,
 } from "../common/sql_text.ts";
 import { type Catalog, Unsplittable } from "./catalog.ts";
+import { lenient } from "./early_filters.ts";
 import { isVolatile } from "./functions.ts";
 import { Joins } from "./joins.ts";
 import { Keys, withTransitiveEdges } from "./keys.ts";
@@ -78,7 +79,10 @@ export async function planBlock(catalog: Catalog, given: Query, options: BlockOp
     const filters = joins.filters.filter(({ leaf }) => leaf === table).map(({ tree }) => tree);
     const condition = connected("AND", filters);
     const clause = select(namesOf(columns)) + (condition ? ` where ${await print(session, condition)}` : "");
-    const conditions = filters.map((tree) => ({ tree, columns: mentionsOf(tree) }));
+    const conditions = filters.flatMap((tree) => lenient(tree) ?? []).map((tree) => ({
+      tree,
+      columns: mentionsOf(tree),
+    }));
     leaves.push({
       table,
       label: alias.startsWith(RESERVED) ? "" : alias,

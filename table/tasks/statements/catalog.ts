@@ -27,19 +27,21 @@ export class Catalog {
   readonly session: Session;
   /** The expression that each column of the planner's own stands for. */
   readonly meanings: Map<string, Tree> = new Map();
-  readonly #node: number;
-  readonly #relations = new Map<string, Relation>();
+  /** The position of the statement's operator. */
+  readonly node: number;
+  readonly #relations: Map<string, Relation>;
   #names = 0;
 
-  /** @param node The position of the statement's operator. */
-  constructor(session: Session, node: number) {
+  /** @param relations Those of the whole job by their names, since a statement may have views of others. */
+  constructor(session: Session, node: number, relations: Map<string, Relation>) {
     this.session = session;
-    this.#node = node;
+    this.node = node;
+    this.#relations = relations;
   }
 
-  /** Returns a name that nothing else in the statement has. */
+  /** Returns a name that nothing else in the job has. Later operators don't change it, nor a cache's keys. */
   newName(): string {
-    return `${RESERVED}n${this.#names++}`;
+    return `${RESERVED}n${this.node}_${this.#names++}`;
   }
 
   /** Returns what reads a relation in `FROM`. */
@@ -56,6 +58,7 @@ export class Catalog {
 
   /** Whether a part of `FROM` gives sorted rows. */
   isOrdered(source: From): boolean {
+    if (source.ignoresOrder) return false;
     if (source.isView) return this.isOrdered((source.subquery?.node as Select).from_table);
     return this.relationOf(source)?.isOrdered === true;
   }
@@ -74,7 +77,7 @@ export class Catalog {
 
   /** Makes a relation of this statement. */
   newRelation(schema: Schema, plan: Relation["plan"], isOrdered = false): Relation {
-    return newRelation({ schema, plan, isOrdered, node: this.#node, isRepeatable: false });
+    return newRelation({ schema, plan, isOrdered, node: this.node, isRepeatable: false });
   }
 
   /** Returns the read of all that a step gives. */

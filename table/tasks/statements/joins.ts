@@ -8,6 +8,7 @@
  */
 
 import { folded } from "../common/sql_text.ts";
+import { isOvergrown, lenient, mayFail } from "./early_filters.ts";
 import { isVolatile } from "./functions.ts";
 import { isByRow, isPlain } from "./normal_form.ts";
 import { besides, isDeclared, lookUp, mergedColumns, type Scope, scopeOf } from "./scope.ts";
@@ -74,6 +75,8 @@ export class Joins {
   readonly #leaves: ReadonlyMap<string, { readonly origin: string }>;
   /** The leaves that an outer join so far may have replaced by nulls. */
   readonly #nullable = new Set<string>();
+  /** The leaves that may have lost rows so far, besides those that their filters drop. */
+  readonly #narrowed = new Set<string>();
 
   /** @param leaves For each leaf, the name of the relation that it reads. */
   constructor(leaves: ReadonlyMap<string, { readonly origin: string }>) {
@@ -129,6 +132,7 @@ export class Joins {
       OTHER: [[], []],
     }[kind];
     const targets = restricted?.flatMap(({ preserved }) => preserved) ?? [];
+    for (const leaf of [...left.preserved, ...right.preserved]) this.#narrowed.add(leaf);
     const scopes = [besides(leftScope, rightScope), ...outer];
     const isAsOf = join.ref_type === "ASOF";
     const merged = mergedColumns(join, leftScope, rightScope)?.slice(0, isAsOf ? -1 : undefined);
@@ -164,10 +168,14 @@ export class Joins {
     return operandsOf("AND", condition).flatMap((tree): Comparison[] => {
       const filter = termOf(this.#originOf(tree, scopes));
       if (filter !== undefined && targets.includes(filter.leaf)) {
-        this.filters.push(filter);
-        this.moved.add(tree);
+        if (this.#narrowed.has(filter.leaf) && mayFail(filter.tree)) this.#noteEarlyFilter(filter);
+        else {
+          this.filters.push(filter);
+          this.moved.add(tree);
+        }
         return [];
       }
+      for (const leaf of targets) this.#narrowed.add(leaf);
       const values = this.#valuesOf(tree);
       if (values !== undefined) {
         this.valueLists.add(values.column_names?.[0] as string);
@@ -193,8 +201,14 @@ export class Joins {
       const own = terms.map((one) =>
         connected("AND", one.filter((term) => term.leaf === leaf).map(({ tree }) => tree))
       );
-      if (!own.includes(null)) this.filters.push({ leaf, tree: connected("OR", own as Tree[]) as Tree });
+      if (!own.includes(null)) this.#noteEarlyFilter({ leaf, tree: connected("OR", own as Tree[]) as Tree });
     }
+  }
+
+  /** Notes a filter for a condition that the block still tests. */
+  #noteEarlyFilter({ leaf, tree: condition }: Term): void {
+    const tree = lenient(condition);
+    if (tree !== undefined) this.filters.push({ leaf, tree });
   }
 
   /** Notes and returns the edges that lead from one side of an equality to the other, if that is a target. */
@@ -260,7 +274,7 @@ export class Joins {
       scopeOf(from_table),
     ]);
     // An outer join can turn a constant into null.
-    return origin && leavesOf(origin).size > 0 ? { ...origin, alias: "" } : undefined;
+    return origin && leavesOf(origin).size > 0 && !isOvergrown(origin) ? { ...origin, alias: "" } : undefined;
   }
 }
 

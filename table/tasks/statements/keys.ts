@@ -42,7 +42,7 @@ export class Keys {
       const types = [...new Set(keys.map(({ type }) => type))];
       if (types.every((type) => INTEGER.test(type))) return keys.map((key) => ({ ...key, type: "BIGINT" }));
       if (types.length === 1) return keys;
-      if (!FAMILIES.some((family) => types.every((type) => family.test(type)))) return undefined;
+      if (!areOfOneFamily(types)) return undefined;
       const [{ type } = { type: "" }] = await this.#catalog.session.describe(
         `select coalesce(${types.map((type) => `null::${type}`).join(", ")})`,
       );
@@ -66,6 +66,11 @@ export class Keys {
       (await this.#catalog.describeClauses(schema, select([sql])))[0];
     return { leaf, sql, type: column?.type as string };
   }
+}
+
+/** Whether an equality between these types gives an edge. */
+export function areOfOneFamily(types: readonly string[]): boolean {
+  return new Set(types).size === 1 || FAMILIES.some((family) => types.every((type) => family.test(type)));
 }
 
 /** Adds the edges that follow from others: with those from `a` to `b` and from `b` to `c`, that to `c`. */

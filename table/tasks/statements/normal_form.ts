@@ -10,6 +10,7 @@ import { calledBy, isAggregate, isExpanding } from "./functions.ts";
 import { isDeclared, lookUp, qualifierOf, type Scope, scopeOf } from "./scope.ts";
 import {
   aliased,
+  fieldOf,
   type From,
   identityOf,
   mapChildren,
@@ -160,6 +161,10 @@ function resolved(
     if (parameters.includes(first)) return { ...node, isParameter: true };
     const [column, item] = [lookUp(scope, path), aliases.get(first)];
     if (column !== undefined) return column.value;
+    const mayBeTable = scope.isOpaque ||
+      scope.columns.some(({ source }) => source && folded(qualifierOf(source)) === first);
+    const struct = mayBeTable ? undefined : lookUp(scope, [first]);
+    if (struct !== undefined) return path.slice(1).reduce(fieldOf, struct.value);
     if (item === undefined || identityOf(item) === identityOf(node)) return node;
     if (scope.isOpaque || path.length > 1 || isDeclared(scope, first) || isExpanding(item)) {
       throw new Unsplittable(`the planner can't tell what ${path.join(".")} stands for`);

@@ -3,7 +3,7 @@
  * few.
  */
 
-import { folded } from "../common/sql_text.ts";
+import { folded, RESERVED } from "../common/sql_text.ts";
 import {
   type From,
   isExpression,
@@ -27,7 +27,6 @@ import {
 export function pruned(query: Query, needs: Map<string, readonly string[]>): Query {
   // A view binds alone, so its names mean nothing outside of it.
   const parts = partsOf(query, (part) => isFrom(part) && part.isView === true);
-  const names = new Set(parts.flatMap(namesIn).map(folded));
   const rows = new Set(parts.flatMap((part) => {
     const { column_names: path = [] } = part as Tree;
     return path.length === 1 ? path.map(folded) : [];
@@ -35,6 +34,7 @@ export function pruned(query: Query, needs: Map<string, readonly string[]>): Que
   const usesAll = parts.some(usesAllColumns);
   return replaced(query, (part) => {
     if (!isFrom(part) || !(part.isView || part.type === "BASE_TABLE")) return undefined;
+    const names = new Set(parts.flatMap((one) => namesIn(one, part.alias)).map(folded));
     // The name of a table alone stands for its whole row.
     const isUsed = (name: string) => usesAll || rows.has(folded(part.alias)) || names.has(folded(name));
     if (part.isView) return { ...part, subquery: { node: pruned(withItems(part, isUsed), needs) } };
@@ -43,9 +43,12 @@ export function pruned(query: Query, needs: Map<string, readonly string[]>): Que
   });
 }
 
-function namesIn(part: Part): readonly string[] {
+/** Returns the names that a part may use as columns of the table `alias`. */
+function namesIn(part: Part, alias: string): readonly string[] {
   if (isFrom(part)) return part.using_columns ?? [];
-  return isExpression(part) ? part.column_names ?? part.qualified_name?.path.slice(0, -1) ?? [] : [];
+  const path = isExpression(part) ? part.column_names ?? part.qualified_name?.path.slice(0, -1) ?? [] : [];
+  // The planner's own qualifiers are certain.
+  return path[0]?.startsWith(RESERVED) && path[0] !== alias ? path.slice(0, 1) : path;
 }
 
 function usesAllColumns(part: Part): boolean {

@@ -9,6 +9,7 @@ import { QueryError } from "../engine/session.ts";
 import { planAggregates } from "./aggregation.ts";
 import { planBlock } from "./blocks.ts";
 import { type Catalog, haveSameTypes, unlessRefused, Unsplittable } from "./catalog.ts";
+import { isOvergrown, lenient } from "./early_filters.ts";
 import { isExpanding, isVolatile } from "./functions.ts";
 import { planModifiers } from "./modifiers.ts";
 import { isByRow, isPlain, type NormalForm, normalFormOf } from "./normal_form.ts";
@@ -139,5 +140,6 @@ function pushedDown(
   const isSimple = nodes.every((node) => node.class !== "LAMBDA") && columns.length === paths.length;
   if (limit !== undefined || !isSimple || paths.length === 0) return undefined;
   if (!paths.every(([name = "", field]) => field === undefined && passes(itemOf(name)))) return undefined;
-  return rewritten(tree, ({ column_names }) => column_names && itemOf(column_names[0] as string));
+  const pushed = rewritten(tree, ({ column_names }) => column_names && itemOf(column_names[0] as string));
+  return isOvergrown(pushed) ? undefined : lenient(pushed);
 }

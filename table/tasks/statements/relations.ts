@@ -8,7 +8,7 @@ import type { Schema, Step, Work } from "../common/contract.ts";
 import { folded, typeHas } from "../common/sql_text.ts";
 import type { Tree } from "./syntax.ts";
 
-/** A condition that a reader puts on all rows. The reader still tests it itself. */
+/** A condition that a reader puts on all rows. It fails for no row, and the reader still tests it itself. */
 export interface Condition {
   readonly tree: Tree;
   /** The columns that it reads. */
@@ -42,8 +42,8 @@ export interface Read {
 export interface Draft extends Pick<Step, "schema" | "name" | "description"> {
   readonly work: Work;
   readonly inputs: readonly Read[];
-  /** Returns the step's approximate columns; see `analysis/approximate.ts`. */
-  approximate(inputs: readonly Step[]): readonly string[] | Promise<readonly string[]>;
+  /** Returns the step's approximate columns; see `common/comparison.ts`. */
+  approximate(inputs: readonly Step[]): readonly string[];
 }
 
 /** A step, with the conditions that later steps put on all of its rows. */
@@ -103,7 +103,7 @@ export async function stepsOf(result: Relation): Promise<Filtered[]> {
   for (const { own, draft, inputs: demands, conditions } of planned.reverse()) {
     const { work, schema, name, description } = draft;
     const inputs = demands.map((input) => positions.get(input) as number);
-    const approximate = await draft.approximate(inputs.map((input) => (steps[input] as Filtered).step));
+    const approximate = draft.approximate(inputs.map((input) => (steps[input] as Filtered).step));
     const { node, isOrdered } = own.relation;
     const step = { ...work, node, isOrdered, inputs, schema, name, description, approximate };
     positions.set(own, steps.push({ step, conditions }) - 1);

@@ -2,9 +2,8 @@
 
 import type { Operator, Schema } from "../common/contract.ts";
 import { emptyQuery, withTables } from "../common/sql_text.ts";
-import type { Session } from "../engine/session.ts";
 import { planBlock } from "./blocks.ts";
-import { Catalog, haveSameTypes } from "./catalog.ts";
+import { type Catalog, haveSameTypes } from "./catalog.ts";
 import { isCollated } from "./functions.ts";
 import { parseSelect, withUniqueTables } from "./guards.ts";
 import type { Relation } from "./relations.ts";
@@ -15,16 +14,14 @@ import { nodesOf, printQuery } from "./syntax.ts";
 /**
  * Returns the relation of a statement. It has the columns that DuckDB gives to a table made from it.
  *
- * @param node The position of the operator.
  * @throws {Refusal | QueryError} If the statement can't run.
  */
 export async function checkStatement(
-  session: Session,
+  catalog: Catalog,
   { statement, tables }: Operator & { readonly kind: "query" },
   inputs: readonly Relation[],
-  node: number,
 ): Promise<Relation> {
-  const catalog = new Catalog(session, node);
+  const { session } = catalog;
   const given = await parseSelect(session, statement);
   const names = new Map(
     tables.map((name, i) => [name, inputs[i] ? catalog.add(inputs[i]).table_name as string : name]),

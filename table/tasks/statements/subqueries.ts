@@ -160,12 +160,18 @@ function isConstant(catalog: Catalog, query: Query): boolean {
 }
 
 async function viewOf(catalog: Catalog, query: Query, schema: Schema): Promise<Select | undefined> {
+  const view = await plainFormOf(query, schema);
+  const probed = view &&
+    await catalog.describe({ ...view, select_list: [...view.select_list, FIRST_COLUMN] });
+  return haveSameTypes(schema, probed?.slice(0, -1)) ? view : undefined;
+}
+
+/** Returns a query in the form of a view, if its syntax allows. A macro in it might still aggregate. */
+export async function plainFormOf(query: Query, schema: Schema): Promise<Select | undefined> {
   if (!isPlain(query) || isVolatile(query) || query.select_list.some(isExpanding)) return undefined;
   const form = await unlessRefused(() => normalFormOf(query, schema.length));
-  if (form === undefined) return undefined;
-  const items = form.items.map((item, i) => aliased(item, schema[i]?.name as string));
-  const probed = await catalog.describe(selectOf([...items, FIRST_COLUMN], form.from, form.where));
-  return haveSameTypes(schema, probed?.slice(0, -1)) ? selectOf(items, form.from, form.where) : undefined;
+  const items = form?.items.map((item, i) => aliased(item, schema[i]?.name as string));
+  return form && items && selectOf(items, form.from, form.where);
 }
 
 /** @param isConjunct Whether rows are dropped unless the expression is true. */

@@ -154,6 +154,8 @@ export interface From {
   readonly names?: readonly string[];
   /** Whether it is a subquery that only selects, filters and joins, and has one named item per column. */
   readonly isView?: boolean;
+  /** Whether its reader takes sorted rows in any order. */
+  readonly ignoresOrder?: boolean;
 }
 
 /** Any part of a tree. */
@@ -336,6 +338,12 @@ export function callOf(name: string, ...values: readonly Tree[]): Tree {
     arguments: values.map((expression) => ({ name: "", expression })),
     order_bys: { type: "ORDER_MODIFIER", orders: [] } as Modifier & { orders: [] },
   };
+}
+
+/** Returns `(<value>).<name>`. */
+export function fieldOf(value: Tree, name: string): Tree {
+  const children = [value, { ...TRUE, literal: { kind: "STRING", text: name } }];
+  return printable({ class: "OPERATOR", type: "STRUCT_EXTRACT", children });
 }
 
 /** Returns `coalesce(…)`. */
