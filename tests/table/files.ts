@@ -377,14 +377,10 @@ Deno.test("A Table reads and writes Parquet", async (t) => {
       reference,
       `select i + 1 as j from '${path}/*/*/*.parquet' where i < 5 and year > 2020 and day(day) = 1`,
     );
-    for (
-      const later of [
-        readParquet(client, path).limit(1),
-        readParquet(client, path).withColumns({ year: "year + 1" }),
-      ]
-    ) {
-      assertStringIncludes(await later.filter("year = 2021").explain(), "6 of 6 files");
-    }
+    const limited = readParquet(client, path).limit(1);
+    assertStringIncludes(await limited.filter("year = 2021").explain(), "6 of 6 files");
+    const next = readParquet(client, path).withColumns({ year: "year + 1" }).filter("year = 2021");
+    await assertSameAs(next.select("i"), reference, "select i from range(0, 12, 3) t(i)");
     assertEquals(await readParquet(client, path).filter("year = 0").count(), 0);
   });
 
