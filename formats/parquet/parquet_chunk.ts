@@ -148,10 +148,15 @@ export class ChunkReader {
   /** Checks the checksums of all pages. Returns false at a page that has none. */
   async verify(): Promise<boolean> {
     while (this.#offset < this.chunk.end - 1) {
-      if ((await this.#nextHeader()).crc === undefined) return false;
+      if (!await this.hasChecksum()) return false;
       await this.#nextPage();
     }
     return true;
+  }
+
+  /** Whether the next page has a checksum. */
+  async hasChecksum(): Promise<boolean> {
+    return (await this.#nextHeader()).crc !== undefined;
   }
 
   /** Passes each page of some rows to `use`, and lets go of it before the next one is fetched. */

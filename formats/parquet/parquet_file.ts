@@ -165,6 +165,18 @@ export class ParquetFile {
     }
   }
 
+  /** Whether the first page has a checksum, or can't be read. Otherwise `verify` has nothing to check. */
+  async mayHaveChecksums(): Promise<boolean> {
+    try {
+      const [group] = this.#groupsIn(this.fields.slice(0, 1).map(({ name }) => name), { start: 0, end: 1 });
+      const chunk = group?.chunks[0];
+      return chunk === undefined ||
+        await new ChunkReader(this.#bytes, chunk, REQUEST_BYTES_MIN).hasChecksum();
+    } catch {
+      return true; // only a task that reads the damaged column must fail
+    }
+  }
+
   #node(column: string): SchemaTree {
     return this.#columns.get(column) as SchemaTree;
   }

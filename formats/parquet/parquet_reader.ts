@@ -3,7 +3,8 @@
  * one type, which is decided from their footers.
  */
 
-import { displayUrl, type FileInfo } from "../../storage/storage.ts";
+import type { RowGroup } from "hyparquet";
+import { displayUrl, type FileInfo, schemeOf } from "../../storage/storage.ts";
 import { BadValue, locateColumns, nameSearch, placesIn, rowTemplate } from "../common/columns.ts";
 import type { Split } from "../common/format.ts";
 import { type Declared, declaredFields, declaredName, type Field } from "../common/parquet_columns.ts";
@@ -14,6 +15,8 @@ import { converterOf } from "./parquet_values.ts";
 import { BadFileError, describeFault, quoted, type Reader, SKIP_ADVICE } from "../common/reader.ts";
 
 const BATCH_ROWS = 2048;
+/** What a value in a list or a struct takes in a Table. */
+const NESTED_VALUE_BYTES = 8;
 
 /** A column of a file. `isEmpty` is set if the file's statistics say that it has only nulls. */
 interface StoredColumn extends Field<Stored> {
@@ -44,6 +47,15 @@ export interface Detail extends Pick<RowRange, "resume"> {
   readonly schema?: string;
   /** The row groups that have its rows, unless it is the only split of its file. */
   readonly run?: GroupRun;
+  /** Until it is cut, if its rows go to a Table. */
+  readonly forTable?: {
+    /** The number of rows in its file. */
+    readonly fileRows: number;
+    /** Whether the file is local, and has neither page checksums nor timestamps of 96 bits. */
+    readonly isPlain: boolean;
+    /** The stored bytes of its strings and nested values, without compression, by the file's column. */
+    readonly variableBytes: ReadonlyMap<string, number>;
+  };
 }
 
 /** Reads Parquet files. A split is a run of row groups, until it is cut. */
@@ -76,9 +88,18 @@ export const parquetReader: Reader = {
       last.groups[1] = index + 1;
     });
     const locate = runs.length > 1 ? await source.locateGroups() : undefined;
+    const isPlain = options.isForTable === true && schemeOf(file.url) === undefined &&
+      metadata.schema.every(({ type }) => type !== "INT96") && !await source.mayHaveChecksums();
+    const forTable = (groups: readonly RowGroup[]) => (
+      { fileRows: runs.at(-1)?.end ?? 0, isPlain, variableBytes: variableBytesIn(groups) }
+    );
     return runs.map(({ groups, ...range }) => {
       const run = locate && { run: { ...locate(...groups), first: range.start } };
-      const detail: Detail = { schema: source.schemaHash, ...run };
+      const detail: Detail = {
+        schema: source.schemaHash,
+        ...run,
+        ...options.isForTable && { forTable: forTable(metadata.row_groups.slice(...groups)) },
+      };
       return { ...range, layout, detail };
     });
   },
@@ -150,6 +171,18 @@ export const parquetReader: Reader = {
     }
   },
 };
+
+function variableBytesIn(groups: readonly RowGroup[]): Map<string, number> {
+  const bytes = new Map<string, number>();
+  for (const { meta_data: chunk } of groups.flatMap(({ columns }) => columns)) {
+    const [name = "", ...nested] = chunk?.path_in_schema ?? [];
+    if (chunk === undefined || (nested.length === 0 && !chunk.type.endsWith("BYTE_ARRAY"))) continue;
+    // A nested value may be stored in a bit or less.
+    const values = nested.length > 0 ? Number(chunk.num_values) * NESTED_VALUE_BYTES : 0;
+    bytes.set(name, (bytes.get(name) ?? 0) + Number(chunk.total_uncompressed_size) + values);
+  }
+  return bytes;
+}
 
 /** A column of the rows, and the column that each schema has for it. */
 interface Match {

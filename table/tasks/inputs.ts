@@ -15,7 +15,7 @@ import { emptyQuery, POSITION } from "./common/sql_text.ts";
 import { PieceFiles } from "./engine/pieces.ts";
 import { storeRows } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
-import { checkUnchanged, parquetQuery } from "./files/parquet_files.ts";
+import { checkUnchanged, parquetQueries } from "./files/parquet_files.ts";
 import { type Counts, generalQuery, plainQuery } from "./files/text_files.ts";
 
 /** The inputs of one attempt at a pass. */
@@ -28,7 +28,8 @@ export class Inputs {
   parsesText = false;
   readonly #session: Session;
   readonly #mayParseText: boolean;
-  readonly #splits: Split[] = [];
+  /** A split of each file that is read, by URL. */
+  readonly #splits = new Map<string, Split>();
 
   constructor(session: Session, mayParseText: boolean) {
     this.#session = session;
@@ -53,7 +54,7 @@ export class Inputs {
 
   /** Throws if a file that DuckDB has read was changed since its listing. */
   async checkFiles(): Promise<void> {
-    for (const split of this.#splits) await checkUnchanged(split);
+    for (const split of this.#splits.values()) await checkUnchanged(split);
   }
 
   /** There must be at least one piece. All have the same columns. */
@@ -68,17 +69,17 @@ export class Inputs {
   }
 
   async #files(schema: Schema, packs: readonly Pack[]): Promise<string> {
+    const splits = packs.flatMap(({ splits }) => [...fromBytes(splits) as Set<Split>]); // each has one
+    for (const split of splits) this.#splits.set(split.file.url, split);
     const queries: string[] = [];
-    for (const { id, splits } of packs) {
-      const [split] = fromBytes(splits) as Set<Split>;
-      queries.push(`(${await this.#split(id, split as Split, schema)})`);
-    }
-    return queries.length > 0 ? queries.join(" union all ") : emptyQuery(schema);
+    if (splits[0]?.format === "parquet") queries.push(...await parquetQueries(this.#session, splits, schema));
+    else {for (const [i, { id }] of packs.entries()) {
+        queries.push(await this.#text(id, splits[i] as Split, schema));
+      }}
+    return queries.length > 0 ? queries.map((query) => `(${query})`).join(" union all ") : emptyQuery(schema);
   }
 
-  async #split(id: string, split: Split, schema: Schema): Promise<string> {
-    this.#splits.push(split);
-    if (split.format === "parquet") return await parquetQuery(this.#session, split, schema);
+  async #text(id: string, split: Split, schema: Schema): Promise<string> {
     const counts: Counts = [0, 0];
     if (split.options.badRows === "skip") this.skipped[id] = counts;
     const plain = this.#mayParseText ? await plainQuery(this.#session, split, schema, counts) : undefined;

@@ -106,15 +106,64 @@ export function refuseWideDecimals(splits: readonly Split[], schema: Schema): vo
   }
 }
 
-/** Returns the query for the columns `schema` of a split. */
-export async function parquetQuery(session: Session, split: Split, schema: Schema): Promise<string> {
+/** How DuckDB reads consecutive rows of one file, or of several whole ones. */
+interface Scan {
+  readonly items: string;
+  readonly paths: string[];
+  readonly int96: "timestamp" | "struct";
+  /** The condition on the rows, unless it reads all. */
+  readonly where: string | undefined;
+  /** Equal for files with exactly the same types. */
+  readonly types: string | undefined;
+}
+
+/**
+ * Returns the queries for the columns `schema` of some splits, in their order. Splits share a query where
+ * they can, because DuckDB takes milliseconds to plan each, and has no statistics for a union.
+ */
+export async function parquetQueries(
+  session: Session,
+  splits: readonly Split[],
+  schema: Schema,
+): Promise<string[]> {
+  const scans: Scan[] = [];
+  for (const split of withNeighboursJoined(splits)) {
+    const [last, next] = [scans.at(-1), await scanOf(session, split, schema)];
+    const isAlike = last !== undefined && last.where === undefined && next.where === undefined &&
+      last.types === next.types && last.items === next.items;
+    if (isAlike) last.paths.push(...next.paths);
+    else scans.push(next);
+  }
+  return scans.map(({ items, paths, int96, where }) =>
+    `${items} from ${reader(paths, int96)} as file${where === undefined ? "" : ` where ${where}`}`
+  );
+}
+
+/** Makes one split of those that follow each other in a file that needs no checks. */
+function withNeighboursJoined(splits: readonly Split[]): Split[] {
+  const joined: Split[] = [];
+  for (const split of splits) {
+    const last = joined.at(-1);
+    const follows = last?.file.url === split.file.url && last.end === split.start;
+    if (follows && isPlain(last) && isPlain(split)) joined[joined.length - 1] = { ...last, end: split.end };
+    else joined.push(split);
+  }
+  return joined;
+}
+
+/** Whether DuckDB can read a split without a look at its footer here. */
+function isPlain(split: Split): boolean {
+  return detailOf(split).forTable?.isPlain === true && isOpenable(split.file);
+}
+
+async function scanOf(session: Session, split: Split, schema: Schema): Promise<Scan> {
   const [{ file, start, end }, constants] = [split, pathColumnsOf(split)];
   const stored = new Map(
     layoutOf(split).map(({ name, column, isEmpty }) => [name, isEmpty ? undefined : column]),
   );
   const columns = schema.flatMap(({ name }) => stored.get(name) ?? []);
-  const { path, source } = await verified(session, split, columns);
-  const int96 = int96Columns(source, columns);
+  const checked = isPlain(split) ? undefined : await verified(session, split, columns);
+  const int96 = checked ? int96Columns(checked.source, columns) : [];
   const items = schema.map(({ name, type }) => {
     const column = stored.get(name);
     return named(
@@ -124,9 +173,15 @@ export async function parquetQuery(session: Session, split: Split, schema: Schem
       name,
     );
   });
-  return `${select(items)} from ${
-    reader(path, int96.length > 0 ? "struct" : "timestamp")
-  } as file where file.${ROW_NUMBER} >= ${start} and file.${ROW_NUMBER} < ${end}`;
+  const { schema: types, forTable } = detailOf(split);
+  const isWhole = start === 0 && end === forTable?.fileRows;
+  return {
+    items: select(items),
+    paths: [checked?.path ?? file.url],
+    int96: int96.length > 0 ? "struct" : "timestamp",
+    where: isWhole ? undefined : `file.${ROW_NUMBER} >= ${start} and file.${ROW_NUMBER} < ${end}`,
+    types,
+  };
 }
 
 /** Throws if a file is not the one that was listed. DuckDB does not know which that was. */
@@ -141,7 +196,7 @@ async function describeFile(session: Session, storage: Storage, file: FileInfo):
     ? file.url
     : await copyOf(session, storage, file, await ParquetFile.open(storage, file), NOTHING);
   try {
-    return await session.describe(`from ${reader(path)}`);
+    return await session.describe(`from ${reader([path])}`);
   } catch (cause) {
     if (!(cause instanceof QueryError)) throw cause;
     const reason = `DuckDB can't read it (${cause.message}). Read it as a Bag, and use fromBag.`;
@@ -160,11 +215,11 @@ function int96Columns({ metadata, fields }: ParquetFile, columns: readonly strin
   return fields.some(({ name, type }) => names.includes(name) && type.kind !== "timestamp") ? [] : names;
 }
 
-function reader(path: string, int96: "timestamp" | "struct" = "timestamp"): string {
+function reader(paths: readonly string[], int96: Scan["int96"] = "timestamp"): string {
   // Most writers leave NaN out of a column's minimum and maximum, so those must not decide a filter.
-  return `read_parquet(${
-    literal(path)
-  }, hive_partitioning = false, can_have_nan = true, int96_as = '${int96}')`;
+  return `read_parquet([${
+    paths.map((path) => literal(path)).join(", ")
+  }], hive_partitioning = false, can_have_nan = true, int96_as = '${int96}')`;
 }
 
 /** Whether DuckDB can open a file itself. It would take some characters for a glob. */
