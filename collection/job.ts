@@ -17,6 +17,7 @@ import type { Source } from "../formats/common/format.ts";
 import { FailedRows } from "./failed_rows.ts";
 import { JobProgress } from "./progress.ts";
 import { SharedStorage } from "./shared_storage.ts";
+import { threadCount } from "./thread_count.ts";
 import { commonTask } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/contract.ts";
 import { toBytes } from "./tasks/pieces.ts";
@@ -113,6 +114,7 @@ export class Job implements Disposable {
   readonly #skipped = new Map<string, Skipped[string]>();
   /** The report of the first task that has failed. Several graphs may be running at that time. */
   #failure: Promise<unknown> | undefined;
+  #threads: Promise<number> | undefined;
   #isDisposed = false;
 
   constructor(submitter: Submitter, options: JobOptions) {
@@ -160,6 +162,11 @@ export class Job implements Disposable {
     for (const pack of planned.packs) this.packs.set(pack.id, { ...pack, source });
     this.columnOrder ??= planned.order;
     return planned;
+  }
+
+  /** Returns the number of threads that may run the job's tasks, and at least 1. It asks once per job. */
+  threads(): Promise<number> {
+    return this.#threads ??= threadCount(this.submitter, this.#options.signal);
   }
 
   /** What a later job must know if it uses rows that this one has persisted. */

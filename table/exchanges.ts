@@ -75,15 +75,25 @@ export function partsFor({ job, limits }: Stages, sides: readonly Stage[]): numb
   return isOneRound && !job.isCached ? count : 1;
 }
 
-/** Divides items into consecutive runs of up to `limit` bytes, that one task can take. */
-export function runsBySize<T extends { readonly bytes: number }>(items: readonly T[], limit: number): T[][] {
-  const runs: T[][] = [];
-  let filled = 0;
+/**
+ * Divides items into consecutive runs of up to `limit` bytes, that one task can take.
+ *
+ * @param least If fewer runs would do, it makes about this many, of similar sizes.
+ */
+export function runsBySize<T extends { readonly bytes: number }>(
+  items: readonly T[],
+  limit: number,
+  least = 1,
+): T[][] {
+  const [runs, fair]: [T[][], number] = [[], bytesOf(items) / least];
+  let [filled, before] = [0, 0];
   for (const item of items) {
     const last = runs.at(-1);
     filled += item.bytes;
-    if (last !== undefined && filled <= limit && last.length < BRANCHES_MAX) last.push(item);
+    const fits = filled <= limit && (runs.length >= least || before + item.bytes / 2 <= runs.length * fair);
+    if (last !== undefined && fits && last.length < BRANCHES_MAX) last.push(item);
     else [filled] = [item.bytes, runs.push([item])];
+    before += item.bytes;
   }
   return runs;
 }
@@ -108,14 +118,22 @@ export function inOneTask(stages: Stages, stage: Stage, name: string): Stage {
   return isDirect ? regrouped(stages, stage, (partitions) => [partitions]) : gathered(stages, stage, name);
 }
 
-/** Returns a stage in which the small partitions of a scan share a task. */
+/**
+ * Returns a stage in which the small partitions of a scan share a task. Each task of a join builds the hash
+ * tables of what is broadcast, so the threads that read files get as few tasks as fit, and equally many.
+ */
 export function packed(stages: Stages, stage: Stage): Stage {
   if (!stage.isScan || (stages.job.keepsPartitions && readsFiles(stage))) return stage;
-  const limit = Math.min(stages.limits.broadcastBytes * PACKED_SHARE, stages.limits.partitionBytes);
+  const [{ broadcastBytes, partitionBytes }, { estimate, threads }] = [stages.limits, stage];
+  const small = Math.min(broadcastBytes * PACKED_SHARE, partitionBytes);
+  const [limit, least] = threads === undefined ? [small, 1] : [
+    partitionBytes,
+    Math.min(Math.ceil(estimate / small), threads * Math.ceil(estimate / partitionBytes / threads)),
+  ];
   return regrouped(stages, stage, (partitions) => {
-    const average = stage.estimate / partitions.length;
+    const average = estimate / partitions.length;
     const sized = partitions.map((data, i) => ({ data, bytes: stage.stored?.[i]?.bytes ?? average }));
-    return runsBySize(sized, limit).map((run) => run.map(({ data }) => data));
+    return runsBySize(sized, limit, least).map((run) => run.map(({ data }) => data));
   });
 }
 

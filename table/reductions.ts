@@ -32,8 +32,8 @@ interface Source extends Reduced {
 
 /** Returns the rows of an input that a leaf keeps by itself. */
 export function filtered(input: Stage, { clause }: Leaf): Stage {
-  const { isScan, rows, hashedOn } = input;
-  return { ...withClauses(input, "select", [clause]), isScan, rows, hashedOn };
+  const { isScan, rows, threads, hashedOn } = input;
+  return { ...withClauses(input, "select", [clause]), isScan, rows, threads, hashedOn };
 }
 
 /**

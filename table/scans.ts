@@ -3,11 +3,12 @@
 import type { Pack } from "../collection/tasks/contract.ts";
 import { fromBytes } from "../collection/tasks/pieces.ts";
 import type { Split } from "../formats/common/format.ts";
+import type { Detail } from "../formats/parquet/parquet_reader.ts";
 import { sum } from "../internal/sum.ts";
 import { runsBySize } from "./exchanges.ts";
-import { bytesOf, type Stage, type Stages } from "./stages.ts";
+import type { Stage, Stages } from "./stages.ts";
 import type { Step } from "./tasks/common/contract.ts";
-import { VALUE_BYTES } from "./tasks/common/sql_text.ts";
+import { folded, VALUE_BYTES } from "./tasks/common/sql_text.ts";
 
 const MIB = 1024 * 1024;
 /** Small splits share a partition of up to this size, while at least this many partitions remain. */
@@ -31,9 +32,12 @@ export async function scanOf(stages: Stages, step: Reader, all: readonly Pack[])
     .map(({ pack }) => pack);
   const cuts = large.length > 0 ? await job.cut(large) : [];
   const blocks = whole.flatMap((one) => cuts[large.indexOf(one.pack)]?.map(sized) ?? one);
-  const blockSize = (packs[0] && splitOf(packs[0]).options.blockSize) ?? PACKING.bytes;
-  const packedBytes = Math.min(blockSize, bytesOf(blocks) / (limits.partitions ?? PACKING.partitions));
-  const runs = runsBySize(blocks, job.keepsPartitions ? 0 : packedBytes);
+  const blockSize = packs[0] && splitOf(packs[0]).options.blockSize;
+  const runs = runsBySize(
+    blocks,
+    job.keepsPartitions ? 0 : blockSize ?? PACKING.bytes,
+    limits.partitions ?? PACKING.partitions,
+  );
   const data = runs.length > 0 ? runs.map((run) => run.map(({ pack }) => pack)) : [[]];
   const read = data.flat();
   const stage = stages.reading(
@@ -42,15 +46,21 @@ export async function scanOf(stages: Stages, step: Reader, all: readonly Pack[])
     data,
     bytesOfFiles(step, read),
   );
-  return { ...stage, rows: rowsIn(read.map(splitOf)) };
+  const isFree = data.length > 1 && blockSize === undefined && !job.keepsPartitions;
+  const threads = isFree ? limits.partitions ?? await job.threads() : undefined;
+  return { ...stage, rows: rowsIn(read.map(splitOf)), threads };
 }
 
 /** Returns a guess at the bytes that a step reads from some packs, without compression. */
 export function bytesOfFiles({ share, schema }: Reader, packs: readonly Pack[]): number {
-  const splits = packs.map(splitOf);
-  // Parquet's own sizes are those after its encodings.
-  const least = (rowsIn(splits) ?? 0) * schema.length * VALUE_BYTES;
-  return Math.max(least, share * sum(splits, ({ size, uncutSize }) => uncutSize ?? size));
+  const wanted = new Set(schema.map(({ name }) => folded(name)));
+  return sum(packs.map(splitOf), (split) => {
+    // Parquet's own sizes are those after its encodings.
+    const fixed = (rowsIn([split]) ?? 0) * Math.max(schema.length, 1) * VALUE_BYTES;
+    const known = split.format === "parquet" && (split.detail as Detail).forTable?.variableBytes;
+    if (!known) return Math.max(fixed, share * (split.uncutSize ?? split.size));
+    return fixed + sum([...known], ([name, bytes]) => wanted.has(folded(name)) ? bytes : 0);
+  });
 }
 
 function rowsIn(splits: readonly Split[]): number | undefined {

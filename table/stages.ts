@@ -62,6 +62,8 @@ export interface Stage {
   readonly isScan?: boolean | undefined;
   /** For a scan: the number of rows that it reads, if that is known. */
   readonly rows?: number | undefined;
+  /** For a scan of files: the number of threads that share it, if a join may choose the size of its tasks. */
+  readonly threads?: number | undefined;
   /**
    * Set if rows with equal keys are in one partition. For each key, the quoted names of columns that have it.
    */

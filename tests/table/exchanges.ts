@@ -1,8 +1,10 @@
 /** How often a Table's shuffles store their rows, and how many partitions they make. */
 
 import { assertEquals } from "@std/assert";
+import type { Submitter } from "../../client/client.ts";
 import { getTaskStream } from "../../mod.ts";
-import { readParquet, type Table } from "../../table.ts";
+import { query, readParquet, type Table } from "../../table.ts";
+import { overrideLimits } from "../../table/limits.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { openReference } from "../support/table/reference.ts";
@@ -21,9 +23,9 @@ Deno.test("A Table stores each row of large files once, and fits its partitions 
   const some = large.filter("id % 10 < 3");
 
   /** Checks the rows of a Table, and the numbers of its tasks that read the file or a shuffle. */
-  async function check(table: Table, query: string, expected: Record<string, number>): Promise<void> {
+  async function check(table: Table, text: string, expected: Record<string, number>): Promise<void> {
     await using stream = await getTaskStream({ client });
-    assertEquals(await table.toArray(), await reference.rows(query));
+    assertEquals(await table.toArray(), await reference.rows(text));
     const names = (await stream.runs()).flatMap(({ key }) =>
       /^(?:readParquet_\w+|(?:window|sort|join)(?=_))/.exec(String(key)) ?? []
     );
@@ -56,5 +58,24 @@ Deno.test("A Table stores each row of large files once, and fits its partitions 
   await t.step("and broadcasts a side that turns out small when it is filtered", async () => {
     const tasks = { readParquet_join: 3, readParquet_aggregate: 3 };
     await check(joined(some), `select sum(id) as total from ${SOME}`, tasks);
+  });
+
+  await t.step("and gives each thread one task of a join of small files", async () => {
+    const [parts, few] = [`${folder.path}/parts`, `${folder.path}/few.parquet`];
+    await reference.rows(`copy (select unnest([5, 15005])::bigint as id) to '${few}'`);
+    await reference.rows(
+      `copy (select i as id, i // 1000 as part from range(16000) t(i))
+        to '${parts}' (format parquet, partition_by (part))`,
+    );
+    const sumOf = (on: Submitter) =>
+      query(on, "select sum(id) as total from parts join few using (id)", {
+        few: readParquet(on, few),
+        parts: readParquet(on, parts),
+      });
+    using _ = overrideLimits({ broadcastBytes: 3000 });
+    const [expected, workers] = ["select 15010::hugeint as total", Object.keys(await client.nthreads())];
+    await check(sumOf(client), expected, { readParquet_few: 1, readParquet_aggregate: workers.length });
+    const alone = client.with({ workers: workers.slice(0, 1) });
+    await check(sumOf(alone), expected, { readParquet_few: 1, readParquet_rows: 1 });
   });
 });
