@@ -53,7 +53,8 @@ export function duckDbSession(threads: number): Session {
 /**
  * Starts a cluster of this package, and a client.
  *
- * @param partitions Forces a number of partitions. With it, runs have their longest chain, for which the scheduler records its events.
+ * @param partitions Forces a number of partitions. With it, runs have their longest chain, for which the
+ * scheduler records its events.
  */
 export async function startOurs(partitions?: number): Promise<Session> {
   await using cleanup = new AsyncDisposableStack();

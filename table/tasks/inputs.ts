@@ -71,11 +71,11 @@ export class Inputs {
   async #files(schema: Schema, packs: readonly Pack[]): Promise<string> {
     const splits = packs.flatMap(({ splits }) => [...fromBytes(splits) as Set<Split>]); // each has one
     for (const split of splits) this.#splits.set(split.file.url, split);
-    const queries: string[] = [];
-    if (splits[0]?.format === "parquet") queries.push(...await parquetQueries(this.#session, splits, schema));
-    else {for (const [i, { id }] of packs.entries()) {
-        queries.push(await this.#text(id, splits[i] as Split, schema));
-      }}
+    const isParquet = splits[0]?.format === "parquet";
+    const queries = isParquet ? await parquetQueries(this.#session, splits, schema) : [];
+    for (const [i, { id }] of isParquet ? [] : packs.entries()) {
+      queries.push(await this.#text(id, splits[i] as Split, schema));
+    }
     return queries.length > 0 ? queries.map((query) => `(${query})`).join(" union all ") : emptyQuery(schema);
   }
 

@@ -109,7 +109,7 @@ export function refuseWideDecimals(splits: readonly Split[], schema: Schema): vo
 /** How DuckDB reads consecutive rows of one file, or of several whole ones. */
 interface Scan {
   readonly items: string;
-  readonly paths: string[];
+  readonly paths: [string, ...string[]];
   readonly int96: "timestamp" | "struct";
   /** The condition on the rows, unless it reads all. */
   readonly where: string | undefined;
@@ -131,7 +131,7 @@ export async function parquetQueries(
     const [last, next] = [scans.at(-1), await scanOf(session, split, schema)];
     const isAlike = last !== undefined && last.where === undefined && next.where === undefined &&
       last.types === next.types && last.items === next.items;
-    if (isAlike) last.paths.push(...next.paths);
+    if (isAlike) last.paths.push(next.paths[0]);
     else scans.push(next);
   }
   return scans.map(({ items, paths, int96, where }) =>
