@@ -3,13 +3,13 @@
 import { DistributedError } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
 import { displayUrl, type FileInfo, type Storage } from "../../storage/storage.ts";
-import type { ReadCsvOptions, SkippedRow, Split } from "./format.ts";
+import type { SkippedRow, Split } from "./format.ts";
 
 /** A file to plan. */
 export interface PlanRequest {
   readonly storage: Storage;
   readonly file: FileInfo;
-  readonly options: ReadCsvOptions;
+  readonly options: Split["options"];
   readonly blockSize: number;
   /** The layout of the source's first file, unless this is that file. */
   readonly firstLayout: unknown;
