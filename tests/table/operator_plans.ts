@@ -84,6 +84,7 @@ Deno.test("The plan of operators", async (t) => {
         "select id from visits where day < 2 and id > 3000",
       );
     }
+    await same(numbered.join.filter("note = 5").select("id"), "select 5::bigint as id");
     await same(
       numbered.join.select({ user_id: "note::bigint" }).join(users, "user_id").select("region"),
       "select region from visits join users on id = users.user_id where day < 2",

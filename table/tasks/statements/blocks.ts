@@ -79,7 +79,7 @@ export async function planBlock(catalog: Catalog, given: Query, options: BlockOp
     const filters = joins.filters.filter(({ leaf }) => leaf === table).map(({ tree }) => tree);
     const condition = connected("AND", filters);
     const clause = select(namesOf(columns)) + (condition ? ` where ${await print(session, condition)}` : "");
-    const conditions = filters.flatMap((tree) => lenient(tree) ?? []).map((tree) => ({
+    const conditions = filters.flatMap((tree) => lenient(tree, relation.schema) ?? []).map((tree) => ({
       tree,
       columns: mentionsOf(tree),
     }));

@@ -7,6 +7,7 @@
  *   equals the `x` of that row's `a`. So a task needs only the rows of `b` that match its rows of `a`.
  */
 
+import type { Schema } from "../common/contract.ts";
 import { folded } from "../common/sql_text.ts";
 import { isOvergrown, lenient, mayFail } from "./early_filters.ts";
 import { isVolatile } from "./functions.ts";
@@ -50,6 +51,12 @@ export interface Divisible {
   readonly together: readonly (readonly Term[])[];
 }
 
+/** The relation that a leaf reads, with its name in the catalog. */
+interface Origin {
+  readonly origin: string;
+  readonly relation: { readonly schema: Schema };
+}
+
 /** The names that an expression sees, from those of its own query outwards. */
 type Scopes = readonly (Scope & { readonly aliases?: readonly string[] })[];
 
@@ -72,14 +79,13 @@ export class Joins {
   readonly leftJoins: Equality[][] = [];
   /** The leaves that hold the values of an `IN` which rows must fulfil. */
   readonly valueLists: Set<string> = new Set();
-  readonly #leaves: ReadonlyMap<string, { readonly origin: string }>;
+  readonly #leaves: ReadonlyMap<string, Origin>;
   /** The leaves that an outer join so far may have replaced by nulls. */
   readonly #nullable = new Set<string>();
   /** The leaves that may have lost rows so far, besides those that their filters drop. */
   readonly #narrowed = new Set<string>();
 
-  /** @param leaves For each leaf, the name of the relation that it reads. */
-  constructor(leaves: ReadonlyMap<string, { readonly origin: string }>) {
+  constructor(leaves: ReadonlyMap<string, Origin>) {
     this.#leaves = leaves;
   }
 
@@ -168,7 +174,8 @@ export class Joins {
     return operandsOf("AND", condition).flatMap((tree): Comparison[] => {
       const filter = termOf(this.#originOf(tree, scopes));
       if (filter !== undefined && targets.includes(filter.leaf)) {
-        if (this.#narrowed.has(filter.leaf) && mayFail(filter.tree)) this.#noteEarlyFilter(filter);
+        const { schema } = (this.#leaves.get(filter.leaf) as Origin).relation;
+        if (this.#narrowed.has(filter.leaf) && mayFail(filter.tree, schema)) this.#noteEarlyFilter(filter);
         else {
           this.filters.push(filter);
           this.moved.add(tree);
@@ -207,7 +214,7 @@ export class Joins {
 
   /** Notes a filter for a condition that the block still tests. */
   #noteEarlyFilter({ leaf, tree: condition }: Term): void {
-    const tree = lenient(condition);
+    const tree = lenient(condition, this.#leaves.get(leaf)?.relation.schema);
     if (tree !== undefined) this.filters.push({ leaf, tree });
   }
 
