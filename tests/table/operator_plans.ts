@@ -17,7 +17,8 @@ const LIMITS = { broadcastBytes: 1000, partitionBytes: 1000, partitions: 4 };
 /** A third of the visits are those of user 7. Only those of the weekend have a number as their `note`. */
 const TABLES = {
   visits: `select i as id, if(i % 3 = 0, 7, i % 2000) as user_id, i % 900 as page_id, i % 5 as day,
-    if(day < 2, i::varchar, 'none') as note, {days: [day]} as info, i // 2000 as part from range(6000) t(i)`,
+    if(day < 2, i::varchar, 'none') as note, if(day < 2, 'true', 'none') as flag,
+    {days: [day]} as info, i // 2000 as part from range(6000) t(i)`,
   users: "select i as user_id, i % 10 as region, i // 1100 as user_part from range(2200) t(i)",
   pages: "select i as page_id, i % 7 as topic, i // 500 as page_part from range(1000) t(i)",
   days: "select i as day, i < 2 as is_weekend, 0 as day_part from range(5) t(i)",
@@ -85,6 +86,15 @@ Deno.test("The plan of operators", async (t) => {
       );
     }
     await same(numbered.join.filter("note = 5").select("id"), "select 5::bigint as id");
+    const matched = visits.join(visits.filter("day < 2").select("id"), "id");
+    const conditions = [
+      "flag",
+      "note <> length(flag)",
+      "hour(timestamp '2026-01-01' at time zone if(flag = 'true', 'UTC', flag)) = 0",
+    ];
+    for (const condition of conditions) {
+      await same(matched.filter(condition).select("id"), "select id from visits where day < 2");
+    }
     await same(
       numbered.join.select({ user_id: "note::bigint" }).join(users, "user_id").select("region"),
       "select region from visits join users on id = users.user_id where day < 2",
