@@ -49,6 +49,7 @@ Deno.test("Table", async (t) => {
       [sales.select({ n: "ago(interval 1 day)" }), /ago would differ/],
       [sales.select({ n: "age(timestamp '2020-01-01')" }), /age would differ/],
       [sales.select({ born: "timestamp '2020-01-01'" }).select({ n: "born.age()" }), /age would differ/],
+      [sales.select({ s: "json_serialize_plan('select 1')" }), /json_serialize_plan\(\) uses/],
       [sales.select({ s: "city collate nocase" }), /COLLATE/],
       [sales.select({ s: `from_json(to_json(city), '"VARCHAR COLLATE NOCASE"')` }), /equal by COLLATE/],
       [sales.select({ s: `from_json(to_json(city), '{"a": ["TEXT\\ncollate\\tnocase"]}')` }), /by COLLATE/],

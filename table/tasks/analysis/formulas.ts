@@ -6,7 +6,7 @@
 import type { Formula, Schema } from "../common/contract.ts";
 import { columnOf, folded, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
-import { isCollated, loadFunctions } from "../statements/functions.ts";
+import { isCollated, loadFunctions, touchesState } from "../statements/functions.ts";
 import { checkParameters } from "../statements/guards.ts";
 import {
   nodesOf,
@@ -87,6 +87,7 @@ export async function parse(
         `${name}() would give other values if a task ran again. Derive them from a key, as with hash(id)`,
       );
     }
+    if (touchesState(node)) refuse(`${name}() uses the settings or the state of one DuckDB. ${PASS_IT}`);
   }
   try {
     checkParameters(tree, parameters);
