@@ -115,8 +115,6 @@ async function cutSource(catalog: Catalog, source: From): Promise<From> {
   if (source.type === "JOIN") return await withTablesAsOuterSides(catalog, source);
   const { column_name_alias: renames = [], sample } = source;
   const alias = source.alias || catalog.newName();
-  const renamed = (schema: Schema) =>
-    schema.map((column, i) => ({ ...column, name: renames[i] ?? column.name }));
   const relation = catalog.relationOf(source);
   if (relation !== undefined) {
     const table = { ...source, names: relation.schema.map(({ name }) => name), column_name_alias: [] };
@@ -125,9 +123,10 @@ async function cutSource(catalog: Catalog, source: From): Promise<From> {
   }
   const query = source.subquery?.node;
   if (query === undefined) return source;
-  const own = await catalog.describe(query);
-  if (own === undefined) return { ...source, alias };
-  const schema = renamed(own);
+  // DuckDB applies the new names, since it numbers those that repeat.
+  const renamed = renames.length === 0 ? query : selectOf([STAR], { ...source, alias, sample: null });
+  const schema = await catalog.describe(renamed);
+  if (schema === undefined) return { ...source, alias };
   const names = schema.map(({ name }) => name);
   if (isConstant(catalog, query)) return { ...source, alias, names };
   const view = await viewOf(catalog, query, schema);

@@ -254,6 +254,8 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select k, count(*) from (select *, id as k from a) join c using (k) group by 1
   select "it's ""x""", count(*) from (select g as "it's ""x""" from A) group by 1
   select (json_object('it''s', id))."it's" as j, ({'it''s': k})."it's" as v from a
+  select * from (values (1, 2)) x(v, v) left join a on k = 1
+  select * from (select id, k from a) x(k)
   select A.ID, "B".K from A join "B" on A.Id = b.iD
   select null, null as nothing, [], id from a where id < 2
   select -1.0, 1e400::varchar, 9007199254740993, 0.1234567890123456789012345, 1e-7, '\\x00'::blob, id from c
