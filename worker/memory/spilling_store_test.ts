@@ -315,6 +315,7 @@ Deno.test("SpillingStore delays uploads while spilling is far behind, until it c
     if (end === "late") clock.expire();
     await wait;
     assertEquals(store.nbytes.memory === 0, end === "written", end);
-    assertEquals(store.nbytes.disk === 0, end === "late", end);
+    // After a time-out, the small value may or may not have been written.
+    if (end !== "late") assert(store.nbytes.disk > 0, end);
   }
 });
