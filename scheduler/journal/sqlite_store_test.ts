@@ -170,7 +170,7 @@ Deno.test("openJournalFile rejects, and unlocks the file, if its thread dies", a
     constructor() {
       super("data:text/javascript,onmessage = () => {}", { type: "module" });
     }
-    // Deno would print a real error of the thread as uncaught, which fails the suite.
+    // Deno would print a real error of the thread as uncaught.
     override postMessage(): void {
       queueMicrotask(() => this.dispatchEvent(new ErrorEvent("error", { message: "broken" })));
     }

@@ -18,8 +18,11 @@ export function sum(a: Counts, b: Counts): Counts {
   return { passed: a.passed + b.passed, failed: a.failed + b.failed, skipped: a.skipped + b.skipped };
 }
 
-/** Matches V8's and Deno's reports of an uncaught error. */
-const UNCAUGHT = /(?::\d+|^error): Uncaught /gm;
+/**
+ * Matches V8's and Deno's reports of an uncaught error. Deno also prints the error that ends a thread, as
+ * tasks in some tests do on purpose; if the thread's parent does not handle that, Deno itself fails the test.
+ */
+const UNCAUGHT = /(?::\d+|^error): Uncaught (?!\(in worker)/gm;
 
 /**
  * Returns the counts of the closing line of `deno test`, including steps; undefined if there is none. An

@@ -26,7 +26,8 @@ Deno.test("denoCounts counts an uncaught error that Deno only printed as a failu
   const passing = "reports: Uncaught errors ... ok (1ms)\nok | 2 passed | 0 failed (1ms)\n";
   assertEquals(denoCounts(passing)?.failed, 0);
   assertEquals(denoCounts(`${passing}file:///a/assert.ts:134: Uncaught RangeError: boom\n`)?.failed, 1);
-  assertEquals(denoCounts(`error: Uncaught (in worker "a") Error: boom\n${passing}`)?.failed, 1);
+  assertEquals(denoCounts(`error: Uncaught (in promise) Error: boom\n${passing}`)?.failed, 1);
+  assertEquals(denoCounts(`error: Uncaught (in worker "a") Error: boom\n${passing}`)?.failed, 0);
 });
 
 Deno.test("closingLine mentions skipped tests only if there are any", () => {
