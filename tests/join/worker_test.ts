@@ -256,7 +256,10 @@ Deno.test("Worker and Nanny wait for a scheduler, and come back after its restar
 
   await cluster.scheduler.close();
   const replaced = nanny.restart(); // its new worker starts during the outage
-  await log.line(/\[n\].*Waiting to connect/, 3);
+  // The old worker may have noticed the outage, and waited too.
+  const waiting = /\[n\].*Waiting to connect/;
+  const stopped = log.lines.indexOf(await log.line(/\[n\].*Stopping worker/));
+  await log.line(waiting, log.lines.slice(0, stopped).filter((line) => waiting.test(line)).length + 1);
   await cluster.startSchedulerAgain();
   await replaced;
   assertEquals(await on("n").submit((x: number) => x, kept).result(), value);
