@@ -151,7 +151,7 @@ function withNeighboursJoined(splits: readonly Split[]): Split[] {
   return joined;
 }
 
-/** Whether DuckDB can read a split without a look at its footer here. */
+/** Whether DuckDB can read a split directly, so that this task need not parse the file's footer. */
 function isPlain(split: Split): boolean {
   return detailOf(split).forTable?.isPlain === true && isOpenable(split.file);
 }
