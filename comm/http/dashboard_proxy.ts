@@ -20,7 +20,7 @@ import { isPython } from "../core/handshake.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import { eventStream, type Updates } from "./event_stream.ts";
 import { HttpListener, type Route, type Routes, text } from "./listener.ts";
-import { PageEnding } from "./page_ending.ts";
+import { type Get, PageEnding } from "./page_ending.ts";
 
 const LOOPBACK = "127.0.0.1";
 /** Milliseconds to wait for the scheduler to send the page itself. */
@@ -68,7 +68,7 @@ export class DashboardProxy implements AsyncDisposable {
       return new Response(body, { status, headers: { "content-type": type } });
     };
     await get("/health", signal);
-    const ending = new PageEnding();
+    const ending = new PageEnding(get);
     const listener = resources.use(
       await HttpListener.start({ ...proxyRoutes(get), "/ending": ending.route }, {
         guard: null,
@@ -83,7 +83,7 @@ export class DashboardProxy implements AsyncDisposable {
     return new DashboardProxy(listener.urlOf("status", LOOPBACK), resources.move());
   }
 
-  /** Lets open pages load the final state, then stops listening and closes all connections. Idempotent. */
+  /** Sends open pages the final state, then stops listening and closes all connections. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#resources.disposeAsync();
   }
@@ -95,9 +95,6 @@ export class DashboardProxy implements AsyncDisposable {
 }
 
 const DASHBOARD = SCHEDULER_OPERATIONS.dashboard;
-
-/** Requests a path, with its query, from the scheduler. */
-type Get = (target: string, signal: AbortSignal | undefined) => Promise<Response>;
 
 async function checkSupport(
   scheduler: Address,

@@ -1,44 +1,95 @@
 /**
- * Gives the open pages of a dashboard a moment to load the final state, before the program that serves them
- * ends. `scheduler/http/page/ending.js` is the other side.
+ * Sends the final state to the open pages of a dashboard, before the program that serves them ends. A page
+ * needs no further request, so it gets all of that state however slow its browser is.
+ * `scheduler/http/page/ending.js` is the other side.
  */
 
-import { orAborted } from "../../internal/async/deadline.ts";
-import { eventStream } from "./event_stream.ts";
-import type { Route } from "./listener.ts";
+import { Deadline, orAborted } from "../../internal/async/deadline.ts";
+import { TimeoutError } from "../../internal/errors.ts";
+import type { FinalReply, FinalState } from "../../protocol/messages/monitoring/final_state.ts";
+import type { JobList } from "../../protocol/messages/monitoring/jobs.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { eventStream, type Updates } from "./event_stream.ts";
+import type { Route } from "./listener.ts";
 
-/** Maximum milliseconds to wait for the pages. One that works takes about 0.3 s. */
-const WAIT_MS = 2000;
+/**
+ * Maximum milliseconds to wait for a frozen scheduler, and again for a browser that reads nothing of a state
+ * which is larger than the system's buffers.
+ */
+const STALL_MS = 15_000;
+/** Number of the latest jobs whose pages are sent. */
+const JOBS_MAX = 5;
 
-/** Announces the end to pages, each of which closes its stream when it is done. */
+/** Requests a path, with its query, from the scheduler. */
+export type Get = (target: string, signal: AbortSignal | undefined) => Promise<Response>;
+
+/** Holds the streams of the open pages until the end. */
 export class PageEnding {
-  readonly #announced = Promise.withResolvers<void>();
-  /** For each open stream, a promise that resolves when its page closes it. */
-  readonly #streams = new Set<Promise<unknown>>();
+  readonly #get: Get;
+  /** For each open stream: a function that sends the final state, and resolves when that is written. */
+  readonly #streams = new Set<() => Promise<void>>();
 
-  /** A stream of server-sent events, whose only event is `ending`. */
+  constructor(get: Get) {
+    this.#get = get;
+  }
+
+  /**
+   * A stream of server-sent events, whose only event is `ending`, with a {@linkcode FinalState}. Each
+   * parameter `keep` is a path whose reply the page wants in that.
+   */
   readonly route: Route = {
     operation: SCHEDULER_OPERATIONS.dashboard,
-    answer: (_, signal) => {
-      const closed = orAborted(new Promise<never>(() => {}), signal);
-      const forgotten: Promise<unknown> = closed.catch(() => this.#streams.delete(forgotten));
-      this.#streams.add(forgotten);
+    answer: ({ query }, signal) => {
+      const [loaded, written] = [Promise.withResolvers<FinalState>(), Promise.withResolvers<void>()];
+      const send = async () => {
+        loaded.resolve(await finalState(this.#get, query.getAll("keep")));
+        using deadline = stallDeadline(signal);
+        await orAborted(written.promise, deadline.signal);
+      };
+      this.#streams.add(send);
+      signal.addEventListener("abort", () => this.#streams.delete(send), { once: true });
       return eventStream("", async (position) => {
         if (position === "") return { events: ": waiting\n\n", position: "waiting" };
-        if (position === "announced") return await closed;
-        await orAborted(this.#announced.promise, signal);
-        return { events: "event: ending\ndata: null\n\n", position: "announced" };
+        if (position === "sent") {
+          written.resolve(); // the next batch is asked for only when the last one is written
+          return await orAborted(new Promise<never>(() => {}), signal);
+        }
+        const state = await orAborted(loaded.promise, signal);
+        return { events: `event: ending\ndata: ${JSON.stringify(state)}\n\n`, position: "sent" };
       });
     },
   };
 
-  /** Announces the end, and waits for the pages, if any are open. */
+  /** Sends the final state to the pages, if any are open. Never rejects. */
   async announce(): Promise<void> {
-    this.#announced.resolve();
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, WAIT_MS);
-    await Promise.race([Promise.all(this.#streams), late]);
-    clearTimeout(timer);
+    await Promise.allSettled(Array.from(this.#streams, (send) => send()));
   }
+}
+
+function stallDeadline(signal?: AbortSignal): Deadline {
+  return new Deadline({ timeout: STALL_MS, ...signal && { signal } }, () => new TimeoutError("No answer"));
+}
+
+/** Loads `targets` and the pages of the latest jobs. What the scheduler does not send is left out. */
+async function finalState(get: Get, targets: readonly string[]): Promise<FinalState> {
+  using deadline = stallDeadline();
+  const replies = new Map<string, FinalReply>();
+  const load = async (target: string): Promise<FinalReply> => {
+    const response = await get(`/${target}`, deadline.signal);
+    if (!response.ok && response.status !== 403) throw new Error(await response.text());
+    return response.ok ? { value: await response.json() } : { refusal: (await response.text()).trim() };
+  };
+  const keep = (paths: readonly string[]) =>
+    Promise.allSettled(paths.map(async (path) => replies.set(path, await load(path))));
+  const keepJobs = async () => {
+    const { value } = await load(`dashboard/jobs.json?limit=${JOBS_MAX}`) as { value: JobList };
+    await keep(
+      value.jobs.flatMap(({ id }) => ["job", "output"].map((it) => `dashboard/${it}.json?job=${id}`)),
+    );
+  };
+  let events = "";
+  const keepEvents =
+    async () => ({ events } = (await load("dashboard/latest.json") as { value: Updates }).value);
+  await Promise.allSettled([keepEvents(), keepJobs(), keep(targets)]);
+  return { time: Date.now() / 1000, events, replies: Object.fromEntries(replies) };
 }

@@ -93,26 +93,18 @@ Deno.test("A client's dashboard needs no HTTP port, and has the access level of 
   await assertRejects(() => fetch(link), TypeError);
 });
 
-Deno.test("DashboardProxy serves a page until that has the final state, and otherwise closes at once", async () => {
+Deno.test("DashboardProxy sends the final state to a page that reads it only after the end", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
-  const start = () => DashboardProxy.start(scheduler.address, { commOptions: {} });
-  const isQuick = async (closed: Promise<void>) => {
-    const begin = performance.now();
-    await closed;
-    return performance.now() - begin < 1900; // the limit for a page is two seconds
-  };
-  assert(await isQuick((await start()).close()));
-  for (const answers of [true, false]) {
-    await using proxy = await start();
-    const { body } = await fetch(new URL("ending", proxy.link));
-    const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-    const wasQuick = isQuick(proxy.close());
-    for (let text = ""; !text.includes("event: ending");) text += (await reader?.read())?.value;
-    assertEquals((await get(new URL("dashboard/latest.json", proxy.link)))[0], 200);
-    if (answers) await reader?.cancel();
-    assertEquals(await wasQuick, answers);
-    await reader?.cancel().catch(() => {});
+  await using proxy = await DashboardProxy.start(scheduler.address, { commOptions: {} });
+  const { body } = await fetch(new URL("ending?keep=dashboard/jobs.json&keep=nothing", proxy.link));
+  await proxy.close();
+  let text = "";
+  for await (const part of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    if (/data: .*\n\n/.test(text += part)) break;
   }
+  const { events, replies } = JSON.parse(/^data: (.*)/m.exec(text)?.[1] ?? "");
+  assertStringIncludes(events, scheduler.id);
+  assertEquals(replies, { "dashboard/jobs.json": { value: { jobs: [], total: 0 } } });
 });
 
 Deno.test("DashboardProxy reports a lost scheduler, and continues with its successor", async () => {

@@ -63,7 +63,7 @@ const connection = new Connection({
   },
 });
 
-awaitEnding(() => router.targets, (state) => {
+awaitEnding((state) => {
   connection.finish(state);
   router.finish(state.replies);
 });

@@ -66,11 +66,6 @@ export class Router {
     this.#navigate(0);
   }
 
-  /** The paths that the current view needs. */
-  get targets() {
-    return this.#targets;
-  }
-
   /**
    * Redraws the view, once for all calls in a frame.
    *
@@ -83,7 +78,8 @@ export class Router {
   }
 
   /**
-   * Stops requesting data, and answers all views from `replies`.
+   * Stops requesting data, and answers all views from `replies`. If they lack the current view, that stays as
+   * it was last loaded, and is marked as stale.
    *
    * @param {Record<string, Reply>} replies
    */
@@ -122,11 +118,13 @@ export class Router {
   #refreshFrom(delayMs) {
     this.#refreshing.abort();
     const { signal } = this.#refreshing = new AbortController();
-    this.#slow = this.#final && [{ refusal: "The program has ended" }];
+    const isShown = this.#loaded !== undefined && this.#slow?.length === 1;
+    this.#slow = this.#final && (isShown ? this.#slow : [{ refusal: "The program has ended" }]);
     const kept = this.#targets.flatMap((target) => this.#final?.[target] ?? []);
     if (this.#final !== undefined || this.#targets.length === 0) {
-      this.#loaded = kept.length === this.#targets.length ? { replies: kept, time: 0 } : undefined;
-      this.#failure = "";
+      const isKept = kept.length === this.#targets.length;
+      if (isKept) this.#loaded = { replies: kept, time: 0 };
+      this.#failure = isKept ? "" : "It is no longer updated";
     } else if (!document.hidden) setTimeout(() => this.#refresh(signal), delayMs);
     this.#draw();
   }
