@@ -49,6 +49,8 @@ export interface Runtime {
   readonly mainModule: string;
   /** Whether this is Deno's REPL or Jupyter kernel, which run their input through V8's inspector. */
   readonly isRepl: boolean;
+  /** In Deno's Jupyter kernel: shows a value, given as its forms by media type, below the running cell. */
+  readonly display?: ((media: Record<string, string>) => Promise<void>) | undefined;
   /** The exit code that the program has set so far; 0 if it has set none. */
   readonly exitCode: number;
   /** Calls `callback` with the exit code when the process is about to exit, also after an uncaught error. */
@@ -110,6 +112,10 @@ const DENO: Runtime = {
   },
   get isRepl() {
     return /\/\$deno\$(?:repl|jupyter)\.\w+$/.test(this.mainModule);
+  },
+  get display() {
+    if (!/\/\$deno\$jupyter\.\w+$/.test(this.mainModule)) return undefined;
+    return (media: Record<string, string>) => Deno.jupyter.display(media, { raw: true });
   },
   get exitCode() {
     return Deno.exitCode; // also reflects `process.exitCode`

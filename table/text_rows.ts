@@ -5,15 +5,13 @@ import type { Future } from "../client/futures/future.ts";
 import type { JobOptions } from "../collection/job.ts";
 import { runJob } from "../collection/runs.ts";
 import type { Output } from "../collection/tasks/contract.ts";
+import type { TextRow } from "./aligned_text.ts";
 import { lastStage } from "./build.ts";
 import { checkQuery } from "./plans.ts";
 import { type Stage, type Stages, withClauses } from "./stages.ts";
 import { planOf, type Row, type Table } from "./table.ts";
 import type { Piece, Schema, Size, Step } from "./tasks/common/contract.ts";
 import { identifier, named, RESERVED, select } from "./tasks/common/sql_text.ts";
-
-/** The values of a row as text, in the order of the columns. */
-export type TextRow = readonly (string | null)[];
 
 /** The approximate size of the rows that are fetched at once. */
 const PAGE_BYTES = 2 * 1024 * 1024;

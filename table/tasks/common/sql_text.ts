@@ -151,6 +151,13 @@ export function replaceInType(type: string, pattern: RegExp, replacement: string
     .join("");
 }
 
+/** Whether an SQL type is one of numbers. */
+export function isNumeric(type: string): boolean {
+  return /^(?:U?(?:TINYINT|SMALLINT|INTEGER|BIGINT|HUGEINT)|BIGNUM|FLOAT|DOUBLE|DECIMAL\([\d,]+\))$/.test(
+    type,
+  );
+}
+
 /** Whether an SQL type, or one within it, matches `pattern`. */
 export function typeHas(type: string, pattern: RegExp): boolean {
   return replaceInType(type, pattern, "") !== type;

@@ -1,11 +1,6 @@
-/**
- * Loads DuckDB's binding. Deno downloads every npm package in a module graph, also those imported for their
- * types. So the specifier is computed, and the part of the API that Tables use is declared here.
- */
+/** Loads DuckDB's binding, and declares the part of its API that Tables use. */
 
-import { messageOf } from "../../../internal/errors.ts";
-import { importModule } from "../../../runtime/modules/import_module.ts";
-import { IS_COMPILED } from "../../../runtime/modules/package_files.ts";
+import { importOptional, installCommand } from "./optional_packages.ts";
 
 /** The npm package. Workers exchange its files and aggregate states, so all need exactly this version. */
 export const DUCKDB = { name: "@duckdb/node-api", version: "2.0.1-r.2" } as const;
@@ -97,6 +92,9 @@ export interface Vector {
 export interface Type {
   readonly typeId: number;
   readonly alias?: string;
+  /** For a decimal: the number of its digits, and of those after the point. */
+  readonly width: number;
+  readonly scale: number;
   readonly keyType: Type;
   readonly valueType: Type;
   readonly entryNames: readonly string[];
@@ -127,18 +125,11 @@ let loaded: DuckDb | undefined;
 export async function loadDuckDb(): Promise<DuckDb> {
   if (loaded !== undefined) return loaded;
   if (!isGranted({ name: "ffi" })) throw missingPermission("runs DuckDB, which is native code", "ffi");
-  const { name, version } = DUCKDB;
-  const install = IS_COMPILED ? `npm install ${name}@${version}` : `deno cache npm:${name}@${version}`;
-  let binding: DuckDb;
-  try {
-    binding = await importModule(IS_COMPILED ? name : `npm:${name}@${version}`) as unknown as DuckDb;
-  } catch (cause) {
-    const advice =
-      `A Table needs DuckDB, which this worker can't load. To install it, run \`${install}\` there`;
-    throw new Error(`${advice}: ${messageOf(cause)}`, { cause });
-  }
-  if (`v${version}`.startsWith(`${binding.version()}-`)) return loaded = binding;
-  throw new Error(`A Table can't use this worker's DuckDB ${binding.version()}. Run \`${install}\` there`);
+  const binding = await importOptional<DuckDb>(DUCKDB, "A Table needs DuckDB");
+  if (`v${DUCKDB.version}`.startsWith(`${binding.version()}-`)) return loaded = binding;
+  throw new Error(
+    `A Table can't use this worker's DuckDB ${binding.version()}. Run \`${installCommand(DUCKDB)}\` there`,
+  );
 }
 
 /** Whether this thread has a permission. It never prompts. */

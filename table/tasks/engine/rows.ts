@@ -7,7 +7,7 @@ import type { Declared, Field } from "../../../formats/common/parquet_columns.ts
 import { asObject } from "../../../formats/common/writer.ts";
 import { assert } from "../../../internal/assert.ts";
 import { emptyQuery, RESERVED, sqlTypeOf } from "../common/sql_text.ts";
-import type { Type } from "./duckdb.ts";
+import type { Chunk, Type } from "./duckdb.ts";
 import type { Session } from "./session.ts";
 import { toDuckDb } from "./to_duckdb.ts";
 import { type Form, toJavaScript } from "./to_javascript.ts";
@@ -73,22 +73,29 @@ export async function* rowsIn(
   table: string,
   formOf: (name: string) => Form = () => "values",
 ): AsyncGenerator<Row[]> {
-  let left = Number((await session.rows(`select count(*) from ${table}`))[0]?.[0]);
-  using result = await session.connection.stream(`from ${table}`);
-  const [names, types] = [result.columnNames(), result.columnTypes()];
+  const { names, types } = await session.columnsOfQuery(`from ${table}`);
   const columns = names.map((name, i) => (
     { name, convert: toJavaScript(session.duckdb, name, types[i] as Type, formOf(name)) }
   ));
   const template = rowTemplate(names);
-  for await (const chunk of result) {
-    checkTask();
+  for await (const chunk of chunksIn(session, table)) {
     const rows = Array.from({ length: chunk.rowCount }, () => ({ ...template }));
     columns.forEach(({ name, convert }, c) => {
       const vector = chunk.getColumnVector(c);
       rows.forEach((row, i) => row[name] = convert(vector.getItem(i))); // hot: per value
     });
-    left -= rows.length;
     yield rows;
+  }
+}
+
+/** Yields the chunks of a temporary table, in order. */
+export async function* chunksIn(session: Session, table: string): AsyncGenerator<Chunk> {
+  let left = Number((await session.rows(`select count(*) from ${table}`))[0]?.[0]);
+  using result = await session.connection.stream(`from ${table}`);
+  for await (const chunk of result) {
+    checkTask();
+    left -= chunk.rowCount;
+    yield chunk;
   }
   checkTask();
   assert(left === 0, "DuckDB has ended a result early");

@@ -222,8 +222,13 @@ export class Session {
 
   /** Returns the binding's form of the types of a query's columns. */
   async typesOfQuery(query: string): Promise<Type[]> {
+    return (await this.columnsOfQuery(query)).types;
+  }
+
+  /** Like {@linkcode Session.typesOfQuery}, with the names of the columns. */
+  async columnsOfQuery(query: string): Promise<{ names: string[]; types: Type[] }> {
     using result = await this.#run(`${query} limit 0`);
-    return result.columnTypes();
+    return { names: result.columnNames(), types: result.columnTypes() };
   }
 
   /**
