@@ -60,7 +60,8 @@ export function folderValues(
   files: readonly HiveFile[],
   source: Source,
 ): (file: HiveFile, columns: readonly FileColumn[]) => Record<string, unknown> {
-  const { format } = source;
+  const isTyped = source.format === "parquet" || source.options.inferTypes === true;
+  const isText = source.format === "csv" && !isTyped;
   const names = [...new Set(files.flatMap((file) => [...folderColumnsOf(file, source).keys()]))];
   const converters = new Map<string, Converter>();
   return (file, columns) => {
@@ -71,10 +72,7 @@ export function folderValues(
       if (!converters.has(name)) {
         converters.set(
           name,
-          textConverter(
-            own?.type ?? `${defaultType(name, files, format)}${format === "csv" ? "" : "?"}`,
-            source,
-          ),
+          textConverter(own?.type ?? (isText ? "string" : `${defaultType(name, files, isTyped)}?`), source),
         );
       }
       const text = texts.get(name) ?? null;
@@ -116,16 +114,19 @@ function textConverter(
   };
 }
 
-/** Returns the type of a column without `columns`. For Parquet, that is DuckDB's. */
-function defaultType(name: string, files: readonly HiveFile[], format: Source["format"]): keyof ColumnValues {
-  if (format === "csv") return "string";
+/**
+ * Returns the type of a column without `columns`.
+ *
+ * @param isTyped Whether the rows have more types than JSON. The column then has DuckDB's.
+ */
+function defaultType(name: string, files: readonly HiveFile[], isTyped: boolean): keyof ColumnValues {
   const having = files.filter(({ texts }) => (texts.get(name) ?? null) !== null);
   const [written, other] = new Set(having.map(({ types }) => types?.[name]));
   if (
     written !== undefined && having.every(({ types }) => types?.[name] !== undefined) && other === undefined
   ) return written;
   const all = (pattern: RegExp) => having.every(({ texts }) => pattern.test(texts.get(name) as string));
-  if (format !== "parquet") return all(/^(?:0|-?[1-9]\d{0,14})$/) ? "number" : "string";
+  if (!isTyped) return all(/^(?:0|-?[1-9]\d{0,14})$/) ? "number" : "string";
   if (all(/^(?:0|-?[1-9]\d{0,17})$/)) return "bigint";
   return all(/^\d{4}-(?:0[1-9]|1[0-2])-[0-3]\d(?:[ T]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/) ? "date" : "string";
 }

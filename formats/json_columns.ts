@@ -1,13 +1,29 @@
-/** Gives the objects of NDJSON the columns of the option `columns`. Without it, values stay as they are. */
+/** Gives the objects of NDJSON their declared or inferred columns. Without any, values stay as they are. */
 
 import { BadValue, rowTemplate } from "./common/columns.ts";
 import type { Split } from "./common/format.ts";
-import { isRawJSON, parseExactJson, parseJson } from "./common/json.ts";
-import { type Declared, declaredFields, declaredName, type Field } from "./common/parquet_columns.ts";
+import { isRawJSON, parseExactJson, parseJson, parseWrittenJson } from "./common/json.ts";
+import {
+  type Declared,
+  declaredFields,
+  declaredName,
+  type Field,
+  parseParquetType,
+} from "./common/parquet_columns.ts";
 import { type FileColumn, quoted } from "./common/reader.ts";
+import {
+  misfit,
+  numberShape,
+  type Shape,
+  structShape,
+  typeOfShape,
+  typesOption,
+  union,
+} from "./common/shapes.ts";
 import { isTimeKind } from "./common/times.ts";
 import { BadRowError, typeName } from "./common/writer.ts";
 import { timeParser } from "./csv/csv_dates.ts";
+import { timeShaper } from "./csv/csv_shapes.ts";
 import { decimalText } from "./parquet/parquet_decimals.ts";
 import { encoderOf } from "./parquet/parquet_encoders.ts";
 
@@ -25,23 +41,64 @@ export interface LineReader {
 /** Carries a {@linkcode BadValue} that must not be skipped out of a nested value. */
 class NeedsOtherType extends BadRowError {}
 
-/** Returns the columns of the option `columns`. Any of them may come from a folder. */
-export function jsonColumnsOf({ options: { columns = {} } }: Split): FileColumn[] {
-  return declaredFields(columns).map(({ name, type }) => (
+/** A column. If its type was inferred, it has a shape. */
+export type JsonField = Field<Declared> & { readonly shape?: Shape | undefined };
+
+/** Values that are nested more deeply are inferred as JSON. */
+const DEPTH_MAX = 16;
+
+const stringShape = timeShaper("YYYY-MM-DD");
+
+/** Returns the columns that are read from a split. */
+export function jsonFieldsOf({ options, inferred }: Pick<Split, "options" | "inferred">): JsonField[] {
+  const declared = declaredFields(options.columns ?? options.types ?? {});
+  if (inferred === undefined) return declared;
+  return [...inferred].flatMap(([name, shape]) =>
+    shape === undefined
+      ? declared.filter((field) => field.name === name)
+      : { name, shape, type: parseParquetType(typeOfShape(shape)) as Declared }
+  );
+}
+
+/** Returns the shape of a value from `parseExactJson`. */
+export function jsonShape(value: unknown, depth = 0): Shape { // hot: per value
+  if (value === null) return "null";
+  if (typeof value === "string") return /^\d/.test(value) ? stringShape(value) : "string";
+  if (typeof value === "number") return Number.isSafeInteger(value) ? "integer" : "number";
+  if (typeof value === "boolean") return "boolean";
+  if (isRawJSON(value)) return numberShape(value.rawJSON);
+  if (depth === DEPTH_MAX) return "mixed";
+  const part = (one: unknown) => jsonShape(one, depth + 1);
+  if (Array.isArray(value)) return { item: value.reduce((shape, one) => union(shape, part(one)), "null") };
+  return structShape(new Map(Object.entries(value as object).map(([name, one]) => [name, part(one)])));
+}
+
+/** Returns the columns of a split's rows. Any of them may come from a folder. */
+export function jsonColumnsOf(split: Split): FileColumn[] {
+  return (split.sampleSize === undefined ? jsonFieldsOf(split) : []).map(({ name, type }) => (
     { name, type: declaredName(type) + (type.isNullable ? "?" : ""), isInFile: false }
   ));
 }
 
 /** Returns the reader of a split's lines. */
-export function lineReader(
-  { options: { columns, isForTable = false }, fromFolders = {} }: Split,
-): LineReader {
-  if (columns === undefined) return { parse: parseJson, convert: (value) => value };
-  const declared = declaredFields(columns);
-  const fields = declared.map((field) => ({ ...field, convert: converterOf(field, isForTable) }));
+export function lineReader(split: Split): LineReader {
+  const { options: { columns, isForTable = false }, fromFolders = {}, inferred, sampleSize } = split;
+  if (sampleSize !== undefined) {
+    return { parse: parseWrittenJson, convert: (value) => isObject(value) ? value : notAnObject(value) };
+  }
+  if (columns === undefined && inferred === undefined) return { parse: parseJson, convert: (value) => value };
+  const declared = jsonFieldsOf(split);
+  const fields = declared.map((field) => ({
+    ...field,
+    convert: field.shape === undefined
+      ? converterOf(field, isForTable)
+      : inferredConverter(field, field.shape),
+  }));
   const template = rowTemplate(declared.map(({ name }) => name));
   const convert = (value: unknown): unknown => {
-    if (!isObject(value)) return new BadValue(`the line has ${typeName(plain(value))}, not an object.`);
+    if (!isObject(value)) return notAnObject(value);
+    const unknown = inferred && Object.keys(value).find((name) => !inferred.has(name));
+    if (unknown !== undefined) return unknownProperty(unknown, value[unknown]);
     const row = { ...template };
     try {
       for (const { name, type, convert } of fields) { // hot: per value
@@ -58,8 +115,42 @@ export function lineReader(
     }
   };
   return {
-    parse: declared.some(({ type }) => needsDigits(type, isForTable)) ? parseExactJson : parseJson,
+    parse: inferred !== undefined || declared.some(({ type }) => needsDigits(type, isForTable))
+      ? parseExactJson
+      : parseJson,
     convert,
+  };
+}
+
+function notAnObject(value: unknown): BadValue {
+  return new BadValue(`the line has ${typeName(plain(value))}, not an object.`);
+}
+
+function unknownProperty(name: string, value: unknown): BadValue {
+  return new BadValue(
+    `the row has the property ${quoted(name)}, which a sample of the files did not have. To read it, pass ` +
+      `${
+        typesOption(name, typeOfShape(jsonShape(value)))
+      }, or raise sampleSize. To leave it out, pass columns.`,
+    true,
+  );
+}
+
+/** Returns the converter of a column with an inferred type. No value that it refuses may be skipped. */
+function inferredConverter(field: Field<Declared>, shape: Shape): Convert {
+  const [{ name }, convert] = [field, converterOf(field, true)];
+  return (value) => { // hot: per value
+    const fault = misfit(name, shape, union(shape, jsonShape(value)));
+    if (fault !== undefined) {
+      const text = typeof value === "string" ? value : JSON.stringify(value);
+      throw new NeedsOtherType(`${quoted(text)} in the column ${quoted(name)} ${fault.message}`);
+    }
+    try {
+      return convert(value);
+    } catch (error) {
+      if (!(error instanceof BadRowError)) throw error;
+      throw new NeedsOtherType(`${error.message} Its type was inferred: the option types sets another.`);
+    }
   };
 }
 

@@ -5,9 +5,10 @@ import { displayUrl, type Storage } from "../storage/storage.ts";
 import { BadValue } from "./common/columns.ts";
 import type { SkippedRow, Split } from "./common/format.ts";
 import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
+import { union } from "./common/shapes.ts";
 import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
-import { jsonColumnsOf, type LineReader, lineReader } from "./json_columns.ts";
+import { jsonColumnsOf, jsonShape, type LineReader, lineReader } from "./json_columns.ts";
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
@@ -49,6 +50,14 @@ export const ndjsonReader: Reader = {
   },
 
   columnsOf: jsonColumnsOf,
+
+  shaperOf: (_, shapes) => (rows) => {
+    for (const row of rows) {
+      for (const name of Object.keys(row)) { // hot: per value
+        shapes.set(name, union(shapes.get(name) ?? "null", jsonShape(row[name])));
+      }
+    }
+  },
 
   cut,
 

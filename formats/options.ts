@@ -15,10 +15,12 @@ import {
   type Validator,
   whole,
 } from "../internal/options/validators.ts";
-import type { S3Options } from "../storage/backend.ts";
+import type { S3Options, StorageOptions } from "../storage/backend.ts";
 import { absoluteUrl, schemeOf } from "../storage/storage.ts";
-import type { Sink, SinkOptions, Source, SourceOptions } from "./common/format.ts";
+import type { InferOptions, Sink, SinkOptions, Source, SourceOptions } from "./common/format.ts";
 import { PARQUET_COLUMNS, TEXT_TYPE } from "./common/parquet_columns.ts";
+
+type Paths = string | URL | readonly (string | URL)[];
 
 const COLUMNS: Validator = {
   wanted: 'an object with a type for each column, such as { city: "string", amount: "number?" }',
@@ -107,6 +109,15 @@ const SOURCES: { [F in keyof SourceOptions]: Validators<SourceOptions[F]> } = {
   },
   parquet: { ...READ, columns: PARQUET_COLUMNS },
 };
+const INFERENCE: Validators<InferOptions> = {
+  types: PARQUET_COLUMNS,
+  sampleSize: either(whole(1), { wanted: "Infinity", accepts: (value) => value === Infinity }),
+};
+const TABLE_SOURCES = {
+  csv: { ...SOURCES.csv, ...INFERENCE, types: COLUMNS, inferTypes: BOOLEAN },
+  ndjson: { ...SOURCES.ndjson, ...INFERENCE },
+  parquet: SOURCES.parquet,
+};
 const SINKS: { [F in keyof SinkOptions]: Validators<SinkOptions[F]> } = {
   text: WRITE_TEXT,
   ndjson: { ...WRITE_TEXT, partitionBy },
@@ -127,13 +138,40 @@ const SINKS: { [F in keyof SinkOptions]: Validators<SinkOptions[F]> } = {
  */
 export function sourceOf<F extends keyof SourceOptions>(
   format: F,
-  paths: string | URL | readonly (string | URL)[],
+  paths: Paths,
   options?: SourceOptions[F],
+): Source {
+  return checkedSource(format, paths, options, SOURCES[format]);
+}
+
+/** Like {@linkcode sourceOf}, for the readers of a Table, which infer the types that are not declared. */
+export function tableSourceOf(format: keyof typeof TABLE_SOURCES, paths: Paths, options?: object): Source {
+  const source = checkedSource(format, paths, options, TABLE_SOURCES[format]);
+  const { columns, types, inferTypes = format !== "parquet" } = source.options;
+  if (columns !== undefined && types !== undefined) {
+    throw wrongArgument(
+      `read${capitalized(format)}: pass either "columns", to read only those, or "types", to keep the others`,
+    );
+  }
+  const nullable = types && Object.fromEntries(
+    Object.entries(types).map((
+      [name, type],
+    ) => [name, typeof type === "string" ? type.replace(/\??$/, "?") : type]),
+  ) as typeof types;
+  const own = { types: nullable, inferTypes: inferTypes && columns === undefined, isForTable: true };
+  return { ...source, options: { ...source.options, ...own } };
+}
+
+function checkedSource(
+  format: keyof SourceOptions,
+  paths: Paths,
+  options: StorageOptions | undefined,
+  validators: Validators<StorageOptions>,
 ): Source {
   const what = `read${capitalized(format)}`;
   const list = [paths].flat().map((path) => path instanceof URL ? path.href : path);
   checkArgument(what, "paths", list, listOf("paths or URLs", PATH, 1, 1_000_000));
-  checkOptions<SourceOptions[F]>(what, options, SOURCES[format]);
+  checkOptions(what, options, validators);
   checkOptions(`${what}'s option s3`, options?.s3, S3);
   const own = structuredClone(options ?? {}) as Source["options"];
   if (own.delimiter !== undefined && [own.quote, own.escape].includes(own.delimiter)) {

@@ -75,7 +75,10 @@ export async function planSplits(source: Source): Promise<Split[]> {
     (index) => plan(index, first[0]?.layout),
   );
   const splits = [first, ...others].flat();
-  const unified = reader.unify?.(splits, [...folderNames]) ?? splits;
+  let unified = reader.unify?.(splits, [...folderNames]) ?? splits;
+  if (options.inferTypes === true) {
+    unified = await (await import("./inference.ts")).withInferredTypes(storage, reader, unified);
+  }
   if (folderNames.size === 0) return unified;
   const [valuesOf, byUrl] = [folderValues(files, source), new Map(files.map((one) => [one.file.url, one]))];
   return unified.map((split) => ({

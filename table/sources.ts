@@ -4,11 +4,18 @@ import { Bag } from "../bag/bag.ts";
 import type { Paths } from "../bag/sources.ts";
 import type { Submitter } from "../client/client.ts";
 import { submitterOf } from "../collection/submitter.ts";
-import type { ReadCsvOptions, ReadOptions, ReadTextOptions, Source } from "../formats/common/format.ts";
+import type {
+  Columns,
+  InferOptions,
+  ReadCsvOptions as CsvOptions,
+  ReadOptions,
+  ReadTextOptions,
+  Source,
+} from "../formats/common/format.ts";
 import { declaredFields, PARQUET_COLUMNS, type ParquetColumns } from "../formats/common/parquet_columns.ts";
-import { sourceOf } from "../formats/options.ts";
+import { tableSourceOf } from "../formats/options.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { RECORD, type Validator } from "../internal/options/validators.ts";
+import type { Validator } from "../internal/options/validators.ts";
 import { checkArgument } from "../runtime/options/options.ts";
 import { planOfBag } from "./bags.ts";
 import { newTable, type Table } from "./table.ts";
@@ -16,10 +23,22 @@ import { newTable, type Table } from "./table.ts";
 /** Options of {@linkcode readParquet}. */
 export type ReadParquetOptions = Omit<ReadOptions, "badRows">;
 
+/** Options of {@linkcode readCsv}. */
+export interface ReadCsvOptions<C extends Columns = Columns, T extends Columns = Columns>
+  extends CsvOptions<C>, InferOptions<T> {
+  /** The only columns to read, with their types. Default: all, with inferred types. */
+  readonly columns?: C | undefined;
+  /** With `false`, the columns that are not declared are text, and an empty field is `""`. Default: true. */
+  readonly inferTypes?: boolean | undefined;
+}
+
 /** Options of {@linkcode readNdjson}. */
-export interface ReadNdjsonOptions extends ReadTextOptions {
-  /** The properties to read, with their types. Times are read from ISO 8601. */
-  readonly columns: ParquetColumns;
+export interface ReadNdjsonOptions<
+  C extends ParquetColumns = ParquetColumns,
+  T extends ParquetColumns = ParquetColumns,
+> extends ReadTextOptions, InferOptions<T> {
+  /** The only properties to read, with their types. Default: all, with inferred types. */
+  readonly columns?: C | undefined;
 }
 
 /**
@@ -43,7 +62,7 @@ export interface ReadNdjsonOptions extends ReadTextOptions {
  * @throws {TypeError} If a path or an option is invalid.
  */
 export function readParquet(client: Submitter, paths: Paths, options: ReadParquetOptions = {}): Table {
-  const source = sourceOf("parquet", paths, options);
+  const source = tableSourceOf("parquet", paths, options);
   const other = (["columns", "badRows"] as const).find((name) => source.options[name] !== undefined);
   if (other === undefined) return read("readParquet", client, source);
   throw wrongArgument(
@@ -52,8 +71,8 @@ export function readParquet(client: Submitter, paths: Paths, options: ReadParque
 }
 
 /**
- * Returns a Table of the records of CSV files, with the rows that a Bag would have. Without the option
- * `columns`, all columns are `VARCHAR`.
+ * Returns a Table of the records of CSV files. Each job infers the types that are not declared from a sample
+ * of the files, and an empty field is `NULL`. A later value that does not fit fails the job with `BAD_FILE`.
  *
  * ```ts
  * // needs --allow-ffi --allow-write
@@ -62,21 +81,22 @@ export function readParquet(client: Submitter, paths: Paths, options: ReadParque
  *
  * await using client = await Client.connect();
  * const path = await Deno.makeTempFile();
- * await Deno.writeTextFile(path, "city,amount\nOslo,3\n");
- * const sales = readCsv(client, path, { columns: { amount: "number" } });
- * console.log(await sales.schema()); // { amount: "DOUBLE" }
+ * await Deno.writeTextFile(path, "zip,amount\n1010,3.5\n");
+ * const sales = readCsv(client, path, { types: { zip: "string" } });
+ * console.log(await sales.schema()); // { zip: "VARCHAR", amount: "DOUBLE" }
  * await Deno.remove(path);
  * ```
  *
  * @throws {TypeError} If a path or an option is invalid.
  */
 export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions = {}): Table {
-  return read("readCsv", client, sourceOf("csv", paths, options));
+  return read("readCsv", client, tableSourceOf("csv", paths, options));
 }
 
 /**
- * Returns a Table of some properties of the objects in files with one JSON value per line. A row is bad if a
- * value does not have the type of its column.
+ * Returns a Table of the objects in files with one JSON value per line. Without `columns`, each job infers
+ * the columns from a sample of the files. A later value or property that does not fit fails the job with
+ * `BAD_FILE`.
  *
  * ```ts
  * // needs --allow-ffi --allow-write
@@ -86,20 +106,14 @@ export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions
  * await using client = await Client.connect();
  * const path = await Deno.makeTempFile();
  * await Deno.writeTextFile(path, '{"id": 1}\n{"id": 2}\n');
- * console.log(await readNdjson(client, path, { columns: { id: "int32" } }).count()); // 2
+ * console.log(await readNdjson(client, path).schema()); // { id: "BIGINT" }
  * await Deno.remove(path);
  * ```
  *
  * @throws {TypeError} If a path or an option is invalid.
  */
-export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions): Table {
-  checkArgument(
-    "readNdjson",
-    "columns",
-    RECORD.accepts(options) ? options.columns : undefined,
-    PARQUET_COLUMNS,
-  );
-  return read("readNdjson", client, sourceOf("ndjson", paths, options));
+export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions = {}): Table {
+  return read("readNdjson", client, tableSourceOf("ndjson", paths, options));
 }
 
 /**
@@ -135,6 +149,5 @@ const BAG: Validator = {
 };
 
 function read(method: string, client: Submitter, source: Source): Table {
-  const origin = { ...source, options: { ...source.options, isForTable: true }, blocks: BLOCKS };
-  return newTable(submitterOf(method, client), { method, origin });
+  return newTable(submitterOf(method, client), { method, origin: { ...source, blocks: BLOCKS } });
 }

@@ -13,6 +13,13 @@ export class BadValue {
   constructor(readonly message: string, readonly isAmbiguous: boolean = false) {}
 }
 
+/** A date or number has two readings, so the program must choose one. */
+export class TwoReadings extends BadValue {
+  constructor(message: string) {
+    super(message, true);
+  }
+}
+
 /** Parses a column type that its option's validator has accepted. */
 export function parseType(type: ColumnType): Declared {
   return parseParquetType(type) as Declared;

@@ -17,6 +17,7 @@ import type { TemporalValue } from "../../internal/temporal.ts";
 import type { FileInfo, HttpOptions, StorageOptions } from "../../storage/backend.ts";
 import type { ParquetColumns } from "./parquet_columns.ts";
 import type { InferredColumns } from "./parquet_parts.ts";
+import type { Shape } from "./shapes.ts";
 
 /**
  * The JavaScript type of each column type.
@@ -138,6 +139,14 @@ export interface ReadCsvOptions<C extends Columns = Columns> extends ReadTextOpt
   readonly escapeFormulas?: boolean | undefined;
 }
 
+/** Options of a Table's readers of CSV and NDJSON, for the columns that they infer without `columns`. */
+export interface InferOptions<T extends ParquetColumns = ParquetColumns> {
+  /** The types of some columns. The others are kept. All allow `null`, also without `?`. Default: none. */
+  readonly types?: T | undefined;
+  /** About how many bytes of the files show the types; `Infinity` for all. Default: 1 MiB. */
+  readonly sampleSize?: number | undefined;
+}
+
 /** Options of `readParquet`. */
 export interface ReadParquetOptions<C extends ParquetColumns = ParquetColumns> extends ReadOptions {
   /** The columns to read. Default: those of all files, with the types that they have in common. */
@@ -211,7 +220,9 @@ export interface Source {
   /** See `FileInfo.otherVersions`; by path. */
   readonly copies?: Readonly<Record<string, readonly string[]>>;
   /** The options of the format. Those of CSV include all others. */
-  readonly options: ReadCsvOptions & {
+  readonly options: ReadCsvOptions & InferOptions<Columns> & {
+    /** Whether the columns that `types` does not name get their types from a sample. Default: false. */
+    readonly inferTypes?: boolean | undefined;
     /**
      * Set if the rows go to a Table, whose types hold more. A `"date"` with microseconds is then a
      * `Temporal.Instant`, and a long number in `"json"` is raw JSON.
@@ -236,6 +247,13 @@ export interface Split {
   readonly detail?: unknown;
   /** The columns in the names of its folders, if there are any. */
   readonly fromFolders?: Readonly<Record<string, unknown>>;
+  /**
+   * With `inferTypes`: all columns that the files are known to have. Those without a shape are in the option
+   * `types`, or the task does not need them.
+   */
+  readonly inferred?: ReadonlyMap<string, Shape | undefined>;
+  /** Set if the split is read to infer types: about how many bytes are wanted. */
+  readonly sampleSize?: number;
   /** What planning found out about the file, such as its encoding and header. Only its format reads it. */
   readonly layout: unknown;
 }

@@ -24,6 +24,13 @@ export function parseExactJson(text: string): unknown {
   );
 }
 
+/** Like {@linkcode parseExactJson}, but a whole number with a point, such as `1.0`, is raw JSON too. */
+export function parseWrittenJson(text: string): unknown {
+  return /\d\.0+(?:[\s,\]}]|$)/.test(text)
+    ? parseWith(text, () => true, (number, source) => Number.isFinite(number) ? rawJSON(source) : number)
+    : parseExactJson(text);
+}
+
 const INTEGER = /^-?\d+$/;
 /** Numbers with over 15 digits, and those near the limits of a double. All others keep their value. */
 const LONG_NUMBERS = /\d[\d.]{15,}(?:e[+-]?\d+)?|\de[+-]?\d{3}(?!\d{3})/gi;

@@ -81,6 +81,7 @@ export class TextSplit {
     const step = Math.min(PIECE_BYTES, maxRecordSize);
     let unfinished: Buffer[] = [];
     let unfinishedSize = 0;
+    let left = this.#split.sampleSize ?? Infinity;
     for await (const chunk of this.#bytes()) {
       for (let rest = asBuffer(chunk); rest.length > 0;) {
         const slice = rest.subarray(0, step);
@@ -93,6 +94,7 @@ export class TextSplit {
         if (unfinishedSize > maxRecordSize) throw await this.overlong(this.line, "the line");
         if (end === 0) continue;
         yield convert(unfinished.length === 1 ? taken : Buffer.concat(unfinished));
+        if ((left -= unfinishedSize) < 0) return;
         unfinished = [];
         unfinishedSize = 0;
       }
@@ -133,6 +135,7 @@ export class TextSplit {
 
   /** Only a fault needs the number of lines before the split, so they are counted only then. */
   async #place(line: number): Promise<string> {
+    if (this.#split.sampleSize !== undefined && this.#start !== this.#layout.dataStart) return "in a sample";
     this.#linesBefore ??= linesBefore(this.#storage, this.#split.file, this.#layout, this.#start);
     return `line ${await this.#linesBefore + line + 1}`;
   }

@@ -2,7 +2,7 @@
  * Reads dates and times: in the form that the option `dateFormat` gives, or in any with one reading.
  */
 
-import { BadValue } from "../common/columns.ts";
+import { BadValue, TwoReadings } from "../common/columns.ts";
 import type { Source } from "../common/format.ts";
 import { fromNanos, isTimeOfDay, TIME_STEPS, type TimeKind } from "../common/times.ts";
 
@@ -70,9 +70,8 @@ export function timeParser(
     if (isClock) return new BadValue("is not a time of day such as 13:45:00.");
     if (format !== undefined) return new BadValue(`is not a date of the form ${format}.`);
     if (AMBIGUOUS.test(text)) {
-      return new BadValue(
+      return new TwoReadings(
         'has a form in which day and month can be swapped. Pass { dateFormat: "MM/DD/YYYY" } or the like.',
-        true,
       );
     }
     return new BadValue('is not a date such as 2024-01-31. Pass dateFormat, or read it as "string".');

@@ -19,6 +19,9 @@ const TITLE_LINES = 50;
 /** Number of records that show the delimiter and the decimal separators. */
 const SAMPLE_RECORDS = 200;
 
+/** In a Table, the name of a first column that has none. It is DuckDB's. */
+const INDEX_NAME = "column0";
+
 /** Ends a message about a quote that may be ordinary text. */
 export const QUOTE_ADVICE =
   " If quotes are ordinary text in this file, pass { quote: false }; if a backslash " +
@@ -303,6 +306,12 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
   const hint = head.header === undefined && names.some((name) => name.includes("\ufffd"))
     ? 'the header is not valid UTF-8. Pass the file\'s encoding, such as { encoding: "windows-1252" }.'
     : undefined;
+  const width = widthOf(reading);
+  const numbersAt = (index: number): NumberForm => {
+    if (options.decimal !== undefined) return { decimal: options.decimal };
+    const fields = records().flatMap((record) => record.length === width ? record[index] ?? [] : []);
+    return numberFormOf(fields, dialect.delimiter === "," || isOwn);
+  };
   if (options.columns === undefined) {
     if (hint !== undefined) throw refusal(head, line, hint);
     // A first column without a name is the index that pandas and R write.
@@ -313,7 +322,7 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
       throw refusal(head, line, `the file has more than one column ${quoted(twice)}. ${advice}`);
     }
     // Columns may have been added or dropped over time. A file that differs in both ways is another table.
-    const known = (firstLayout as CsvLayout | undefined)?.columns.flatMap(({ name }) => name || []) ?? [];
+    const known = (firstLayout as CsvLayout | undefined)?.header.filter((name) => name !== "") ?? [];
     const places = locateColumns(names, known);
     if (
       typeof places === "string" &&
@@ -322,7 +331,21 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
       const advice = "Each file needs a header with the first file's columns. Pass columns to read fewer.";
       throw refusal(head, line, `${places} ${advice}`);
     }
-    return named.map(([index, name]) => ({ name, index, type: "string", numbers: {} }));
+    const final = options.isForTable && names[0] === "" ? names.with(0, INDEX_NAME) : names;
+    const search = nameSearch(final);
+    const declared = new Map(
+      Object.entries(options.types ?? {}).map(([name, type]) => {
+        const [index, second] = search(name);
+        if (second !== undefined) throw refusal(head, line, locateColumns(final, [name]) as string);
+        return [index, { name, type }];
+      }),
+    );
+    return named.map(([index]) => {
+      const { name, type } = declared.get(index) ??
+        { name: final[index] as string, type: textType(options) };
+      const mayHaveNumbers = declared.has(index) ? hasSeparator(type) : options.inferTypes === true;
+      return { name, index, type, numbers: mayHaveNumbers ? numbersAt(index) : {} };
+    });
   }
   const search = nameSearch(names);
   const all = Object.entries(options.columns);
@@ -343,16 +366,15 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
     );
   }
   const places = new Map(present.map((name, i) => [name, indexes[i]]));
-  const width = widthOf(reading);
   return all.map(([name, type]) => {
     const index = places.get(name) ?? -1;
-    const fields = () => records().flatMap((record) => record.length === width ? record[index] ?? [] : []);
-    const isGuessed = hasSeparator(type) && options.decimal === undefined;
-    const numbers = isGuessed
-      ? numberFormOf(fields(), dialect.delimiter === "," || isOwn)
-      : { decimal: options.decimal };
-    return { name, index, type, numbers };
+    return { name, index, type, numbers: hasSeparator(type) ? numbersAt(index) : {} };
   });
+}
+
+/** Returns the type in which a column is read that is neither declared nor inferred. */
+export function textType({ inferTypes }: PlanRequest["options"]): ColumnType {
+  return inferTypes === true ? "string?" : "string";
 }
 
 /** Lines above the header are dropped as a title, so none of them may be a complete row. */

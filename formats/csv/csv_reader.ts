@@ -6,15 +6,20 @@
 import { Buffer } from "node:buffer";
 import { initParser } from "udsv";
 import { BadValue, parseType, rowTemplate } from "../common/columns.ts";
-import { type CsvLayout, csvLayout, QUOTE_ADVICE } from "./csv_layout.ts";
+import { type CsvColumn, type CsvLayout, csvLayout, QUOTE_ADVICE } from "./csv_layout.ts";
 import { unifyCsv } from "./csv_schema.ts";
+import { fieldShaper, inCsv, inferredConverter } from "./csv_shapes.ts";
 import { CsvSyntax } from "./csv_syntax.ts";
 import { type Converter, converterOf } from "./csv_values.ts";
-import type { ReadCsvOptions, Split } from "../common/format.ts";
+import type { ColumnType, ReadCsvOptions, Split } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { quoted, type Reader } from "../common/reader.ts";
+import { type Shape, typeOfShape, union } from "../common/shapes.ts";
 import { blocksOf } from "../common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "../common/text_split.ts";
+
+/** To find where a sample begins, quoted fields are taken to be shorter. A proof may read megabytes. */
+const SAMPLE_RECORD_BYTES = 8192;
 
 /** Reads CSV files with a header, or with the names in the option `header`. */
 export const csvReader: Reader = {
@@ -25,8 +30,22 @@ export const csvReader: Reader = {
 
   unify: unifyCsv,
 
-  columnsOf: ({ layout }) =>
-    (layout as CsvLayout).columns.map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
+  columnsOf: (split) =>
+    csvColumnsOf(split).map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
+
+  shaperOf({ layout, options }, shapes) {
+    const columns = (layout as CsvLayout).columns.filter(({ type }) => type === "string?")
+      .map(({ name, numbers }) => ({ name, shapeOf: fieldShaper({ ...options, ...numbers }) }));
+    return (rows) => {
+      for (const { name, shapeOf } of columns) {
+        let shape = shapes.get(name) ?? "null";
+        for (let i = 0; i < rows.length && shape !== "string"; i++) { // hot: per value
+          shape = inCsv(union(shape, shapeOf(rows[i]?.[name] as string | null ?? "")));
+        }
+        shapes.set(name, shape);
+      }
+    };
+  },
 
   cut: (storage, split, size) => cutText(storage, split, size, csvFinderOf(split)),
 
@@ -34,7 +53,7 @@ export const csvReader: Reader = {
     const layout = split.layout as CsvLayout;
     const { newline, maxRecordSize } = layout;
     const syntax = new CsvSyntax(layout);
-    const parser = new RecordParser(syntax, layout, split.options);
+    const parser = new RecordParser(syntax, split);
     const input = new TextSplit(storage, split, csvFinderOf(split), onSkip);
     /** A record whose quoted field continues in the next piece, and the line on which it begins. */
     let open = "";
@@ -66,13 +85,23 @@ export const csvReader: Reader = {
       openLine = input.line - count(open, newline);
     }
     // This check also proves that the next split begins at a record boundary.
-    if (open !== "") {
+    if (open !== "" && split.sampleSize === undefined) {
       const reason =
         `a quote is not closed within ${maxRecordSize} bytes (maxRecordSize), or before the file ends.${QUOTE_ADVICE}`;
       throw await input.fault(openLine, reason);
     }
   },
 };
+
+/** Returns the columns of a split. Those that have an inferred type also have its shape. */
+export function csvColumnsOf(
+  { layout, inferred }: Pick<Split, "layout" | "inferred">,
+): (CsvColumn & { readonly shape?: Shape })[] {
+  return (layout as CsvLayout).columns.map((column) => {
+    const shape = inferred?.get(column.name);
+    return shape === undefined ? column : { ...column, shape, type: typeOfShape(shape) as ColumnType };
+  });
+}
 
 /** Returns a function that finds the line of a record in `text`. It is fastest for ascending indexes. */
 function lineFinder(
@@ -94,7 +123,8 @@ function lineFinder(
 export function csvFinderOf(split: Split): BoundaryFinder {
   const layout = split.layout as CsvLayout;
   const syntax = new CsvSyntax(layout);
-  return (window, endsFile) => syntax.findBoundary(window, endsFile, layout.maxRecordSize);
+  const limit = split.sampleSize === undefined ? layout.maxRecordSize : SAMPLE_RECORD_BYTES;
+  return (window, endsFile) => syntax.findBoundary(window, endsFile, limit);
 }
 
 /** A record that can't be read, and its position in the text. */
@@ -125,17 +155,21 @@ class RecordParser {
   /** For each line end that the file may use: its regular record, and a parser for runs of those. */
   readonly #runs: readonly { record: RegExp; split: (text: string) => string[][] }[];
 
-  constructor(syntax: CsvSyntax, layout: CsvLayout, options: ReadCsvOptions) {
-    const { columns, delimiter, newline, width, isEscaped } = layout;
+  constructor(syntax: CsvSyntax, split: Split) {
+    const [layout, options, columns] = [split.layout as CsvLayout, split.options, csvColumnsOf(split)];
+    const { delimiter, newline, width, isEscaped } = layout;
     this.#syntax = syntax;
     this.#layout = layout;
     this.#options = options;
     this.#template = rowTemplate(columns.map(({ name }) => name));
-    if (options.columns === undefined) { for (const { name } of columns) this.#template[name] = ""; }
+    for (const { name, type } of columns) {
+      if (options.columns === undefined && type === "string") this.#template[name] = "";
+    }
     const present = columns.filter(({ index }) => index >= 0);
     this.#keepsEmptyRows = present.every(({ type }) => parseType(type).isNullable);
-    this.#columns = present.map(({ name, index, type, numbers }) => {
-      const convert = converterOf(type, { ...options, ...numbers });
+    this.#columns = present.map(({ name, index, type, shape, numbers }) => {
+      const own = { ...options, ...numbers };
+      const convert = shape === undefined ? converterOf(type, own) : inferredConverter(name, shape, own);
       return { name, index, convert: isEscaped ? (field) => convert(unescapeFormula(field)) : convert };
     });
     this.#runs = (newline === "\n" ? ["\n", "\r\n"] : ["\r"]).map((row) => {

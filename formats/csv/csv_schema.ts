@@ -1,20 +1,21 @@
 /** Gives the CSV files of one source the same columns, and lets each profit from what the others show. */
 
 import { nameSearch, placesIn } from "../common/columns.ts";
-import type { CsvColumn, CsvLayout } from "./csv_layout.ts";
+import { type CsvColumn, type CsvLayout, textType } from "./csv_layout.ts";
 import type { Split } from "../common/format.ts";
 import { BadFileError, quoted } from "../common/reader.ts";
 
 /**
  * Returns the splits with their final layouts.
  *
- * @throws {BadFileError} If neither a file nor a folder has a column that the option `columns` names.
+ * @throws {BadFileError} If neither a file nor a folder has a column that `columns` or `types` names.
  */
 export function unifyCsv(splits: readonly Split[], folderColumns: readonly string[]): Split[] {
   const planned = [...new Set(splits.map(({ layout }) => layout as CsvLayout))];
   const [first] = splits;
-  if (first?.options.columns !== undefined) checkPresent(first, planned, folderColumns);
-  const complete = first?.options.columns === undefined ? withAllColumns(planned) : planned;
+  if (first === undefined) return [];
+  const complete = first.options.columns === undefined ? withAllColumns(planned, first.options) : planned;
+  checkPresent(first, complete, folderColumns);
   const withCommas = new Set(
     complete.flatMap(({ columns, delimiter }) =>
       columns.filter(({ numbers }) => numbers.decimal === ",").map(({ name }) => delimiter + name)
@@ -47,8 +48,11 @@ function checkPresent(
   throw new BadFileError(file, undefined, `the file has no column ${quoted(absent.name)}. It has ${all}.`);
 }
 
-/** Adds the columns that only other files have, as empty ones. All get the spelling that came first. */
-function withAllColumns(layouts: readonly CsvLayout[]): CsvLayout[] {
+/**
+ * Adds the columns that only other files or the option `types` have, as empty ones. All get the spelling that
+ * came first.
+ */
+function withAllColumns(layouts: readonly CsvLayout[], options: Split["options"]): CsvLayout[] {
   const all: { name: string }[] = [];
   const placed = layouts.map(({ columns }) =>
     new Map(
@@ -58,11 +62,13 @@ function withAllColumns(layouts: readonly CsvLayout[]): CsvLayout[] {
       }),
     )
   );
+  const types = new Map(Object.entries(options.types ?? {}));
+  for (const name of types.keys()) if (!all.some((column) => column.name === name)) all.push({ name });
   return layouts.map((layout, l) => ({
     ...layout,
     columns: all.map(({ name }, place): CsvColumn => ({
       index: -1,
-      type: "string",
+      type: types.get(name) ?? textType(options),
       numbers: {},
       ...placed[l]?.get(place),
       name,

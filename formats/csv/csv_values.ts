@@ -1,6 +1,6 @@
 /** Converts CSV fields to the types of their columns. A field with two readings is never guessed. */
 
-import { BadValue, parseType } from "../common/columns.ts";
+import { BadValue, parseType, TwoReadings } from "../common/columns.ts";
 import { timeParser } from "./csv_dates.ts";
 import type { ColumnType, Source } from "../common/format.ts";
 import { type Declared, declaredName } from "../common/parquet_columns.ts";
@@ -73,14 +73,21 @@ export function converterOf(type: ColumnType, options: FieldOptions): Converter 
   const parse = parserOf(declared, options);
   const article = base.startsWith("i") ? "an" : "a";
   const missing = new BadValue(`is not ${article} ${base}. To read it as null, use the type "${base}?".`);
+  const isMissing = missingTest(options);
   const convert: Converter = (field) => {
     const text = field.trim();
-    if (!(nulls?.has(text) ?? MISSING.test(text))) return parse(text);
+    if (!isMissing(text)) return parse(text);
     return isNullable ? null : missing;
   };
   if (base !== "number" || nulls !== undefined) return convert; // a number such as -999 may mean null
   const code = options.decimal?.charCodeAt(0) ?? -1;
   return (field) => plainNumber(field, code) ?? convert(field);
+}
+
+/** Returns a test of whether a trimmed field means `null`, in a column of another type than strings. */
+export function missingTest({ nulls }: FieldOptions): (text: string) => boolean {
+  const words = nulls && new Set(["", ...nulls]);
+  return (text) => words?.has(text) ?? MISSING.test(text);
 }
 
 /** Whether the values of a type have a decimal separator. */
@@ -91,10 +98,10 @@ export function hasSeparator(type: ColumnType): boolean {
 function parserOf(type: Declared, options: FieldOptions): Converter {
   switch (type.kind) {
     case "number":
-      return (text) => toNumber(signed(text), options);
+      return (text) => toNumber(text, options);
     case "decimal":
       return (text) => {
-        const plain = plainText(signed(text), options);
+        const plain = numberText(text, options);
         return plain instanceof BadValue ? plain : fittedDecimal(plain, type);
       };
     case "bigint":
@@ -132,8 +139,8 @@ function plainNumber(field: string, point: number): number | undefined {
 
 function toNumber(text: string, form: NumberForm): number | BadValue {
   if (/^nan$/i.test(text)) return NaN;
-  if (/^[+-]?inf(inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
-  const plain = plainText(text, form);
+  if (/^[+−-]?inf(inity)?$/i.test(text)) return signed(text).startsWith("-") ? -Infinity : Infinity;
+  const plain = numberText(text, form);
   if (plain instanceof BadValue) return plain;
   const value = Number(plain);
   if (!Number.isFinite(value)) return new BadValue("is too large for a number.");
@@ -143,7 +150,8 @@ function toNumber(text: string, form: NumberForm): number | BadValue {
 }
 
 /** Returns a number with a decimal point, and without separators of thousands. */
-function plainText(text: string, { decimal, basis }: NumberForm): string | BadValue {
+export function numberText(field: string, { decimal, basis }: NumberForm): string | BadValue {
+  const text = signed(field);
   const read = (separator: Decimal): string | undefined => {
     const match = NUMBERS[separator].exec(text);
     return match === null ? undefined : (match[2] ? text.replaceAll(match[2], "") : text).replace(",", ".");
@@ -153,10 +161,7 @@ function plainText(text: string, { decimal, basis }: NumberForm): string | BadVa
   const advice = 'Pass { decimal: "." } or { decimal: "," }.';
   if (plain === undefined) {
     if (second !== undefined && basis !== undefined) {
-      return new BadValue(
-        `does not have the decimal separator "${decimal}" of the first rows. ${advice}`,
-        true,
-      );
+      return new TwoReadings(`does not have the decimal separator "${decimal}" of the first rows. ${advice}`);
     }
     return new BadValue(
       `is not a number${second === undefined ? "" : ` with the decimal separator "${decimal}"`}.`,
@@ -164,7 +169,7 @@ function plainText(text: string, { decimal, basis }: NumberForm): string | BadVa
   }
   const isDecided = decimal !== undefined && (basis !== "assumed" || text.includes(decimal));
   if (!isDecided && second !== undefined && second !== plain) {
-    return new BadValue(`could be ${Number(plain)} or ${Number(second)}. ${advice}`, true);
+    return new TwoReadings(`could be ${Number(plain)} or ${Number(second)}. ${advice}`);
   }
   return plain;
 }

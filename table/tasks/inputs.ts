@@ -7,6 +7,7 @@ import { type Batch, chunksIn, fromBytes } from "../../collection/tasks/pieces.t
 import type { Destination, Split, StagedFile } from "../../formats/common/format.ts";
 import type { Declared, Field } from "../../formats/common/parquet_columns.ts";
 import { BadRowError } from "../../formats/common/writer.ts";
+import { narrowed } from "../../formats/inference.ts";
 import { lostPart, stagedUrl } from "../../formats/write.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { Storage } from "../../storage/storage.ts";
@@ -74,7 +75,9 @@ export class Inputs {
     const isParquet = splits[0]?.format === "parquet";
     const queries = isParquet ? await parquetQueries(this.#session, splits, schema) : [];
     for (const [i, { id }] of isParquet ? [] : packs.entries()) {
-      queries.push(await this.#text(id, splits[i] as Split, schema));
+      queries.push(
+        await this.#text(id, narrowed(splits[i] as Split, schema.map(({ name }) => name)), schema),
+      );
     }
     return queries.length > 0 ? queries.map((query) => `(${query})`).join(" union all ") : emptyQuery(schema);
   }

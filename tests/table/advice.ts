@@ -89,7 +89,7 @@ Deno.test("A Table's errors advise what it has", async (t) => {
     ) {
       assertEquals(
         await readCsv(client, path, { header }).toArray(),
-        await reference.rows(`from read_csv('${path}', all_varchar = true, ${inSql})`),
+        await reference.rows(`from read_csv('${path}', ${inSql})`),
       );
     }
     // The header of a Table's own file is known.

@@ -37,8 +37,7 @@ Deno.test("dask sql without an address starts a cluster, and reads each format b
       join prices using (id) group by all order by 2 desc;`,
       ...["--table", "orders=orders/year=2024", "--table", "shops.csv.gz"],
       ...["--table", "prices=a.jsonl", "--table", "prices=b*.jsonl"],
-      ...["--columns", 'shops=shop int, "City Name" varchar, opened date'],
-      ...["--columns", "prices=id BIGINT, net DECIMAL(9, 2)"],
+      ...["--types", "prices=net DECIMAL(9, 2)"],
     ], ["--no-lock", "--allow-write", "--allow-ffi"]),
   });
   const lines = [
@@ -192,10 +191,12 @@ Deno.test("dask sql on a given cluster", async (t) => {
   await t.step("has advice in terms of its own flags and tables", async () => {
     const [good, blank] = [folder.file("good/a.csv", "id\n1\n"), folder.file("blank.csv", "")];
     folder.file("bad/a.csv", "id\n1\n2,3\n");
-    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank })
+    const phones = folder.file("phones.csv", "Mobile no\n912 345 678\n");
+    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank, phones })
       .map(([name, path]) => ({ name, paths: [path], format: "csv" as const, options: {} }));
     const cases: [statement: string, advice: string, output?: string][] = [
       ['from x, "Y 1"', ", pass --option 'Y 1.badRows=skip'."],
+      ["from phones", `as text with --types 'phones="Mobile no" string'.`],
       ["from blank", "Pass --columns"],
       ["describe x", "For the types of a table, select typeof(columns(*)) from it"],
       ["create table t as from x", "To store its rows, add --output PATH"],

@@ -29,7 +29,7 @@ Deno.test("A Table reads CSV as a Bag does", async (t) => {
   ) => {
     const expected = await outcomeOf(bag.readCsv(client, path, options as never));
     assertEquals(
-      await outcomeOf(readCsv(client, path, options)),
+      await outcomeOf(readCsv(client, path, { ...options, inferTypes: false })),
       expected,
       Deno.inspect({ content, options }),
     );

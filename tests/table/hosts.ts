@@ -39,11 +39,13 @@ Deno.test("A Table runs on hosts with private disks", { ignore: !HAS_NAMESPACES 
   }));
   const rows = Array.from({ length: 4000 }, (_, i) => `${i},${i % 10}\n`).join("");
   Deno.writeTextFileSync(`${disk}/shared/in.csv`, `id,k\n${rows}`);
+  Deno.mkdirSync(`${disk}/shared/events`);
+  for (const n of [9, 100, 10.5]) Deno.writeTextFileSync(`${disk}/shared/events/${n}.jsonl`, `{"n":${n}}\n`);
   a.write("private.csv", "id,k\n1,2\n");
   head.write(
     "home/main.js",
     `import { Client } from "${checkout}mod.ts";
-    import { readCsv, readParquet } from "${checkout}table.ts";
+    import { readCsv, readNdjson, readParquet } from "${checkout}table.ts";
     await using client = await Client.connect(undefined, { config: "${disk}/shared/certs/client.yaml" });
     const read = (path, on = client) => readCsv(on, "${disk}/" + path, { columns: { id: "number", k: "number" }, blockSize: 4000 });
     const sides = await Promise.all(Object.keys(await client.nthreads()).map((worker) =>
@@ -56,11 +58,16 @@ Deno.test("A Table runs on hosts with private disks", { ignore: !HAS_NAMESPACES 
       await readParquet(client, "${disk}/shared/none").schema(),
       await codeOf(read("private.csv").count()),
       await codeOf(read("shared/in.csv").writeParquet("${disk}/out")),
+      await readCsv(client, "${disk}/shared/in.csv", { blockSize: 4000 }).aggregate([], { id: "max(id)" }).toArray(),
+      await readNdjson(client, "${disk}/shared/events").aggregate([], { n: "max(n)" }).toArray(),
     ], (_, value) => typeof value === "bigint" ? Number(value) : value));`,
   );
-  const [sums, columns, unshared, scattered] = JSON.parse((await head.run(`${deno} main.js`)).stdout);
+  const [sums, columns, unshared, scattered, ...inferred] = JSON.parse(
+    (await head.run(`${deno} main.js`)).stdout,
+  );
   assertEquals(sums, [{ hour: 0, sum: 3999 * 4000 }]);
   assertEquals(columns, { id: "DOUBLE", k: "DOUBLE" });
+  assertEquals(inferred, [[{ id: 3999 }], [{ n: 100 }]]);
   assertMatch(unshared, /^NOT_SHARED: Cannot read/);
   assertMatch(scattered, /^NOT_SHARED: Cannot write/);
 

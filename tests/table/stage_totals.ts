@@ -28,7 +28,7 @@ Deno.test("The record of a job counts the stages of its Tables", async (t) => {
   await t.step("with the rows that each stage gives, in all its partitions", async () => {
     using _ = overrideLimits({ partitions: 4, broadcastBytes: 1000, partitionBytes: 1000 });
     await using client = await cluster.connect({ name: "join" });
-    const table = query(client, "select id from a join b using (k) where j < '3' order by id", {
+    const table = query(client, "select id from a join b using (k) where j < 3 order by id", {
       a: readCsv(client, large, { blockSize: 4000 }),
       b: readCsv(client, small),
     });

@@ -7,6 +7,9 @@ const OPTIONS = "badRows|comment|dateFormat|decimal|delimiter|encoding|escape|qu
 /** An option of a reader with a value, such as `{ badRows: "skip" }`. */
 const OPTION = new RegExp(String.raw`\{ (${OPTIONS}): (?:"([\w./-]+)"|(\w+)|'(")'|("[^"']+")) \}`, "g");
 
+/** The option `types` with one column. Its name is JSON. */
+const TYPES = /\{ types: \{ ("(?:[^"\\]|\\.)*"): "([^"]+)" \} \}/g;
+
 const PHRASES: readonly (readonly [RegExp, string])[] = [
   [/^(?:query|read(?:Csv|Ndjson|Parquet)): /, ""],
   [/Read files with readParquet.* to query/, "Name files with --table NAME=PATH"],
@@ -22,12 +25,16 @@ const PHRASES: readonly (readonly [RegExp, string])[] = [
 /** Returns an error's message with flags in place of options and functions. */
 export function inTermsOfFlags(message: string, inputs: readonly Input[]): string {
   const tables = tablesMeantBy(message, inputs);
-  return PHRASES.reduce((text, [phrase, flags]) => text.replace(phrase, flags), message).replaceAll(
-    OPTION,
-    (_, option, word, plain, quote, json) =>
-      tables.map(({ name }) => `--option ${forShell(`${name}.${option}=${word ?? plain ?? quote ?? json}`)}`)
-        .join(" or "),
-  );
+  const forEach = (flag: string, rest: string) =>
+    tables.map(({ name }) => `--${flag} ${forShell(name + rest)}`).join(" or ");
+  return PHRASES.reduce((text, [phrase, flags]) => text.replace(phrase, flags), message)
+    .replaceAll(
+      OPTION,
+      (_, option, word, plain, quote, json) =>
+        forEach("option", `.${option}=${word ?? plain ?? quote ?? json}`),
+    )
+    .replaceAll(TYPES, (_, column, type) => forEach("types", `=${column.replaceAll('\\"', '""')} ${type}`))
+    .replace(/(?<=raise )sampleSize/, () => forEach("option", ".sampleSize"));
 }
 
 /** Returns the tables with a path that fits the file in a message, or all if that shows none. */

@@ -1,4 +1,4 @@
-/** Parses the columns of `dask sql --columns`, which are declared as in `CREATE TABLE`. */
+/** Parses the columns of `dask sql --types` and `--columns`, which are declared as in `CREATE TABLE`. */
 
 import {
   type ParquetColumns,
@@ -25,33 +25,33 @@ const COLUMN_TYPES: ReadonlyMap<string, string> = new Map([
 const DECLARATION = /\s*(?:"((?:[^"]|"")+)"|([^\s",]+))\s+((?:[^,(]|\([^)]*\))+)(?:,|$)/gy;
 
 /**
- * Returns the option `columns` for a text such as `id bigint, "Net amount" decimal(9,2)`. As in SQL, every
+ * Returns the option named `flag` for a text such as `id bigint, "Net amount" decimal(9,2)`. As in SQL, every
  * column may be null.
  *
  * @throws {UsageError} If the text is malformed, repeats a name, or has an unknown type.
  */
-export function parseColumns(text: string): ParquetColumns {
+export function parseColumns(text: string, flag: string): ParquetColumns {
   const columns = new Map<string, ParquetType>();
   let end = 0;
   for (const { 0: whole, 1: quoted, 2: plain = "", 3: type = "" } of text.matchAll(DECLARATION)) {
     const name = quoted?.replaceAll('""', '"') ?? plain;
-    if (columns.has(name)) throw new UsageError(`--columns has the column "${name}" twice`);
-    columns.set(name, columnType(name, type.trim()));
+    if (columns.has(name)) throw new UsageError(`--${flag} has the column "${name}" twice`);
+    columns.set(name, columnType(flag, name, type.trim()));
     end += whole.length;
   }
   const rest = text.slice(end).trim();
   if (columns.size > 0 && rest === "") return Object.fromEntries(columns);
-  throw new UsageError(`--columns needs names with types, such as "id bigint, city varchar", got "${rest}"`);
+  throw new UsageError(`--${flag} needs names with types, such as "id bigint, city varchar", got "${rest}"`);
 }
 
-function columnType(name: string, given: string): ParquetType {
+function columnType(flag: string, name: string, given: string): ParquetType {
   const [, item = "", lists = ""] =
     /^(.*?)((?:\[\])*)$/s.exec(given.toLowerCase().replace(/\s+(?=\W)|(?<=\W)\s+/g, "")) ??
       [];
   const type = `${COLUMN_TYPES.get(item) ?? item}?${lists.replaceAll("[]", "[]?")}`;
   if (parseParquetType(type) !== undefined) return type as ParquetType;
   throw new UsageError(
-    `--columns: "${given}" is not a type for the column "${name}". Use bigint, boolean, decimal(9,2), json, ` +
+    `--${flag}: "${given}" is not a type for the column "${name}". Use bigint, boolean, decimal(9,2), json, ` +
       `${[...COLUMN_TYPES.keys()].join(", ")}, or a list such as varchar[]`,
   );
 }

@@ -1,8 +1,8 @@
-/** Turns the flags `--table`, `--columns` and `--option` of `dask sql` into Tables. */
+/** Turns the flags `--table`, `--types`, `--columns` and `--option` of `dask sql` into Tables. */
 
 import { basename } from "node:path";
 import type { Client } from "../../../client/client.ts";
-import { sourceOf } from "../../../formats/options.ts";
+import { tableSourceOf } from "../../../formats/options.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { findFiles } from "../../../storage/glob.ts";
 import { Storage, type StorageOptions } from "../../../storage/storage.ts";
@@ -20,11 +20,17 @@ export const INPUT_FLAGS: Flags = {
     isList: true,
     help: "File, folder or glob of Parquet, CSV or NDJSON. Repeatable",
   },
+  types: {
+    type: "string",
+    value: "NAME=COLUMNS",
+    isList: true,
+    help: 'Types that are not to be inferred, as in "sales=zip varchar, net decimal(9,2)"',
+  },
   columns: {
     type: "string",
     value: "NAME=COLUMNS",
     isList: true,
-    help: 'Columns of CSV or NDJSON, as in "sales=city varchar, net decimal(9,2)"',
+    help: "Like --types, but reads only these columns of CSV or NDJSON",
   },
   option: {
     type: "string",
@@ -48,6 +54,7 @@ interface Declared {
   readonly options: Map<string, unknown>;
 }
 
+const TYPE_FLAGS = ["types", "columns"] as const;
 const READERS = { parquet: readParquet, csv: readCsv, ndjson: readNdjson } as const;
 
 /**
@@ -69,10 +76,14 @@ export async function inputsFromFlags({ lists }: ParsedFlags): Promise<Input[]> 
     if (options.has(option)) throw new UsageError(`--${flag} gives "${option}" of "${name}" twice`);
     options.set(option, value);
   };
-  for (const text of lists["columns"] ?? []) {
-    const [, name, columns = ""] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
-    if (name === undefined) throw new UsageError(`--columns must begin with a table's name: "NAME=${text}"`);
-    setOption("columns", name, "columns", parseColumns(columns));
+  for (const flag of TYPE_FLAGS) {
+    for (const text of lists[flag] ?? []) {
+      const [, name, columns = ""] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+      if (name === undefined) {
+        throw new UsageError(`--${flag} must begin with a table's name: "NAME=${text}"`);
+      }
+      setOption(flag, name, flag, parseColumns(columns, flag));
+    }
   }
   for (const text of lists["option"] ?? []) {
     const [, name, option = "", value = ""] = /^([^=]+)\.(\w+)=(.*)$/s.exec(text) ?? [];
@@ -113,14 +124,12 @@ async function inputOf(name: string, { paths, options: given }: Declared): Promi
   const format = chosen === undefined
     ? await formatOf(name, paths, options)
     : choiceFrom(`option ${name}.format`, String(chosen), FORMATS);
-  if (format === "ndjson" && !given.has("columns")) {
-    throw new UsageError(`"${name}" is NDJSON, and needs its columns: --columns "${name}=id bigint, …"`);
-  }
-  if (format === "parquet" && given.has("columns")) {
-    throw new UsageError(`"${name}" is Parquet, which has its own columns: leave out --columns`);
+  const flag = TYPE_FLAGS.find((one) => given.has(one));
+  if (format === "parquet" && flag !== undefined) {
+    throw new UsageError(`"${name}" is Parquet, which has its own columns: leave out --${flag}`);
   }
   try {
-    sourceOf(format, paths, options);
+    tableSourceOf(format, paths, options);
   } catch (cause) {
     throw new UsageError(`the table "${name}": ${messageOf(cause)}`, { cause });
   }

@@ -20,7 +20,8 @@ Deno.test("runSql says what is wrong with a command line", async () => {
     [["from t", "--table", "*.csv"], 'needs a name for these files: "NAME=*.csv"'],
     [["from t", "--table", `t=${folder.path}/mixed`], "don't show one format"],
     [["from t", "--table", `t=${folder.path}/none`], "has no files"],
-    [["from t", "--table", "t.jsonl"], 'needs its columns: --columns "t='],
+    [["from t", "--table", "t.parquet", "--types", "t=a int"], "leave out --types"],
+    [[...csv, "--types", "t=a int", "--columns", "t=b int"], 'either "columns"'],
     [["from t", "--table", "t.parquet", "--columns", "t=a int"], "leave out --columns"],
     [[...csv, "--columns", "u=a int"], 'is for "u", but no --table'],
     [[...csv, "--columns", "a int"], "must begin with a table's name"],
@@ -36,10 +37,13 @@ Deno.test("runSql says what is wrong with a command line", async () => {
 });
 
 Deno.test("parseColumns reads quoted names, lists and the types that readers' errors suggest", () => {
-  assertEquals(parseColumns(' "a, ""b""" Decimal (9, 2) ,tags text[], at instant(ns), day date,'), {
-    'a, "b"': "decimal(9,2)?",
-    tags: "string?[]?",
-    at: "instant(ns)?",
-    day: "day?",
-  });
+  assertEquals(
+    parseColumns(' "a, ""b""" Decimal (9, 2) ,tags text[], at instant(ns), day date,', "columns"),
+    {
+      'a, "b"': "decimal(9,2)?",
+      tags: "string?[]?",
+      at: "instant(ns)?",
+      day: "day?",
+    },
+  );
 });

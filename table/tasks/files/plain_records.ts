@@ -6,16 +6,19 @@
 import { Buffer } from "node:buffer";
 import { parseType } from "../../../formats/common/columns.ts";
 import type { ReadCsvOptions, Split } from "../../../formats/common/format.ts";
-import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
+import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
+import { isDouble, type Shape } from "../../../formats/common/shapes.ts";
 import { BadRowError } from "../../../formats/common/writer.ts";
 import type { CsvColumn, CsvLayout } from "../../../formats/csv/csv_layout.ts";
+import { csvColumnsOf } from "../../../formats/csv/csv_reader.ts";
+import { jsonFieldsOf } from "../../../formats/json_columns.ts";
 import { encoderOf } from "../../../formats/parquet/parquet_encoders.ts";
-import { identifier, literal, sqlTypeOf } from "../common/sql_text.ts";
+import { identifier, literal, RESERVED, sqlTypeOf } from "../common/sql_text.ts";
 
 /** How DuckDB reads the plain records of a split. */
 export interface PlainReader {
-  /** The source of a regular expression for the UTF-8 bytes of one record, with its line end. */
-  readonly record: string;
+  /** Whether some lines have only plain records. The text has one character for each byte of their UTF-8. */
+  isPlain(text: string): boolean;
   /** The SQL for each column that the records have, by name. */
   readonly columns: ReadonlyMap<string, string>;
   /** Returns what follows `from` in the query of a file that has only such records. */
@@ -50,19 +53,32 @@ const DATES: Patterns = {
 };
 const TIMES: Patterns = { ...DATES, "time(us)": CLOCK + MICROS, "time(ns)": CLOCK + NANOS };
 
+const INTEGER = r`-?(?:0|[1-9]\d{0,17}|[1-8]\d{18})`;
+const BOOLEAN = "(?:true|false|True|False|TRUE|FALSE)";
+/** Stands before a number of an inferred column. A double keeps any 15 digits, and more need a check. */
+const SHORT = r`(?!-?[\d.]{17})`;
+const LONG_NUMBERS = /[\d.]{17,}(?:e[+-]?\d+)?/gi;
+
 const CSV_VALUES: Patterns = {
   number: NUMBER,
   bigint: r`-?\d{1,18}`,
   int32: r`-?\d{1,9}`,
-  boolean: "(?:true|false|True|False|TRUE|FALSE|[01])",
+  boolean: `(?:${BOOLEAN}|[01])`,
   ...TIMES,
+};
+/** An inferred type takes fewer values than a declared one. */
+const INFERRED_VALUES: Patterns = {
+  ...CSV_VALUES,
+  number: SHORT + NUMBER,
+  bigint: INTEGER,
+  boolean: BOOLEAN,
 };
 
 const JSON_STRING = r`"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*"`;
 const JSON_VALUES: Patterns = {
   string: JSON_STRING,
   number: NUMBER,
-  bigint: r`-?(?:0|[1-9]\d{0,17})`,
+  bigint: INTEGER,
   int32: r`-?(?:0|[1-9]\d{0,8})`,
   boolean: "(?:true|false)",
   ...Object.fromEntries(Object.entries(TIMES).map(([kind, text]) => [kind, `"${text}"`])),
@@ -73,10 +89,31 @@ const JSON_DEPTH = 3;
 
 /** Returns `undefined` if no record of this split is plain. */
 export function plainReader(split: Split): PlainReader | undefined {
-  return split.format === "csv" ? plainCsv(split.layout as CsvLayout, split.options) : plainNdjson(split);
+  return split.format === "csv" ? plainCsv(split) : plainNdjson(split);
 }
 
-function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | undefined {
+/** @param record The source of a regular expression for one plain record, with its line end. */
+function testOf(record: string): PlainReader["isPlain"] {
+  const [short, long] = [record, record.replaceAll(SHORT, "")].map((one) =>
+    new RegExp(`(?:${one})*`, "y")
+  ) as [RegExp, RegExp];
+  const isExact = (number: string) => !number.includes(".") || isDouble(number);
+  return (text) =>
+    matchesAll(short, text) ||
+    record.includes(SHORT) && matchesAll(long, text) && (text.match(LONG_NUMBERS) ?? []).every(isExact);
+}
+
+function matchesAll(records: RegExp, text: string): boolean {
+  records.lastIndex = 0;
+  try {
+    return records.test(text) && records.lastIndex === text.length;
+  } catch {
+    return false; // a line of several megabytes can exhaust the stack of a regular expression
+  }
+}
+
+function plainCsv(split: Split): PlainReader | undefined {
+  const [layout, options] = [split.layout as CsvLayout, split.options];
   const { delimiter, quote, escape, newline, width, header, comment, maxRecordSize } = layout;
   const isUsual = ",;|\t\x01".includes(delimiter) && quote === '"' && escape === '"' && newline === "\n";
   if (!isUsual || width < 2 || layout.isPadded || layout.isEscaped || options.nulls !== undefined) {
@@ -90,12 +127,12 @@ function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | und
   const types = new Array<string>(width).fill("VARCHAR");
   for (const index of layout.unnamed) fields[index] = "";
   const columns = new Map<string, string>();
-  for (const column of layout.columns.filter(({ index }) => index >= 0)) {
-    const [{ name, index }, type] = [column, parseType(column.type)];
+  for (const column of csvColumnsOf(split).filter(({ index }) => index >= 0)) {
+    const [{ name, index, shape }, type] = [column, parseType(column.type)];
     const { kind, isNullable } = type;
     columns.set(name, kind === "string" && !isNullable ? `coalesce(c${index}, '')` : `c${index}`);
-    if (kind === "string") continue;
-    const value = csvValue(type, column, options);
+    if (kind === "string" && shape !== "null") continue;
+    const value = csvValue(type, column, options, shape === undefined ? CSV_VALUES : INFERRED_VALUES);
     fields[index] = `(?:${value}|"${value}"${isNullable ? "|" : ""})`;
     types[index] = sqlTypeOf(type);
   }
@@ -120,17 +157,17 @@ function plainCsv(layout: CsvLayout, options: ReadCsvOptions): PlainReader | und
     `compression = 'none', hive_partitioning = false, max_line_size = ${3 * maxRecordSize}`,
   ];
   return {
-    record: `(?!${others.join("|")})${fields.join(separator)}\\n`,
+    isPlain: testOf(`(?!${others.join("|")})${fields.join(separator)}\\n`),
     columns,
     from: (path) => `read_csv(${literal(path)}, ${settings.join(", ")})`,
   };
 }
 
-function csvValue(type: Declared, { numbers }: CsvColumn, options: ReadCsvOptions): string {
+function csvValue(type: Declared, { numbers }: CsvColumn, options: ReadCsvOptions, values: Patterns): string {
   if (type.kind in DATES && options.dateFormat !== undefined) return "(?!)";
   const hasPoints = (numbers.decimal ?? options.decimal) === ".";
   if (type.kind === "decimal") return decimalValue(type, hasPoints);
-  return type.kind === "number" && !hasPoints ? r`-?\d{1,15}` : CSV_VALUES[type.kind] ?? "(?!)";
+  return type.kind === "number" && !hasPoints ? r`-?(?:0|[1-9]\d{0,14})` : values[type.kind] ?? "(?!)";
 }
 
 /** Matches the numbers that fit a decimal. DuckDB would round a longer fraction. */
@@ -139,10 +176,11 @@ function decimalValue({ precision, scale }: Declared & { kind: "decimal" }, hasP
   return `-?${whole}${scale > 0 && hasPoints ? r`(?:\.\d{1,${scale}})?` : ""}`;
 }
 
-function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader | undefined {
-  const declared = declaredFields(options.columns ?? {});
+function plainNdjson(split: Split): PlainReader | undefined {
+  const { options, fromFolders = {}, layout, inferred } = split;
+  const declared = jsonFieldsOf(split);
   const fields = declared.filter(({ name }) => !Object.hasOwn(fromFolders, name));
-  if (fields.length === 0 || (layout as CsvLayout).newline !== "\n") return undefined;
+  if ((layout as CsvLayout).newline !== "\n") return undefined;
   const ofFolders = declared.filter((field) => !fields.includes(field));
   if (!ofFolders.every((field) => fits(field, fromFolders[field.name]))) return undefined;
   // A row's own property wins over its folder, and `includePath` must not replace one.
@@ -151,14 +189,20 @@ function plainNdjson({ options, fromFolders = {}, layout }: Split): PlainReader 
     ...Object.keys(fromFolders),
     ...includePath === false ? [] : [includePath === true ? "path" : includePath],
   ];
-  const members = fields.map(({ name, type }) => `${keyOf(name)}: ?${jsonValue(type)}`);
-  const known = [...fields.map(({ name }) => name), ...absent].map(keyOf).join("|");
-  members.push(r`(?!${known})"[^"\\\0-\x1f]*": ?${anyJson(JSON_DEPTH)}`);
+  const members = fields.map(({ name, type, shape }) => `${keyOf(name)}: ?${jsonValue(type, shape)}`);
+  const known = [...fields.map(({ name }) => name), ...absent, RESERVED].map(keyOf).join("|");
+  // Only declared columns may leave out a property that nobody knows of.
+  const other = inferred === undefined ? r`"[^"\\\0-\x1f]*"` : Array.from(inferred.keys(), keyOf).join("|");
+  members.push(`(?!${known})(?:${other || "(?!)"}): ?${anyJson(JSON_DEPTH)}`);
   const types = fields.map(({ name, type }) => `${identifier(name)}: ${literal(sqlTypeOf(type))}`);
-  const settings = `columns = {${types.join(", ")}}, format = 'newline_delimited', records = true, ` +
+  // DuckDB needs a column even to count rows.
+  const settings =
+    `columns = {${
+      types.join(", ") || `${RESERVED}: 'BOOLEAN'`
+    }}, format = 'newline_delimited', records = true, ` +
     "compression = 'uncompressed', hive_partitioning = false";
   return {
-    record: `${sequence("{", members.join("|"), "}")}\\n`,
+    isPlain: testOf(`${sequence("{", members.join("|"), "}")}\\n`),
     columns: new Map(fields.map(({ name }) => [name, `file.${identifier(name)}`])),
     from: (path) => `read_json(${literal(path)}, ${settings}) as file where ${allPresent(fields)}`,
   };
@@ -192,9 +236,12 @@ function exactly(text: string): string {
   return RegExp.escape(Buffer.from(text).toString("latin1"));
 }
 
-function jsonValue(type: Declared): string {
+function jsonValue(type: Declared, shape?: Shape): string {
+  if (shape === "null") return "null";
   const value = type.kind === "list"
-    ? sequence("[", jsonValue(type.item), "]")
+    ? sequence("[", jsonValue(type.item, (shape as { item: Shape } | undefined)?.item), "]")
+    : type.kind === "number" && shape !== undefined
+    ? SHORT + NUMBER
     : type.kind === "decimal"
     ? decimalValue(type)
     : JSON_VALUES[type.kind] ?? "(?!)";

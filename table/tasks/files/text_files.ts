@@ -6,14 +6,16 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { checkTask } from "../../../collection/tasks/checks.ts";
+import { parseType } from "../../../formats/common/columns.ts";
 import type { Source, Split } from "../../../formats/common/format.ts";
-import { type Declared, declaredFields, type Field } from "../../../formats/common/parquet_columns.ts";
+import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
 import { BadFileError } from "../../../formats/common/reader.ts";
 import type { TextLayout } from "../../../formats/common/text_file.ts";
 import { TextSplit } from "../../../formats/common/text_split.ts";
 import { BadRowError } from "../../../formats/common/writer.ts";
-import { type CsvLayout, csvLayout } from "../../../formats/csv/csv_layout.ts";
-import { csvFinderOf } from "../../../formats/csv/csv_reader.ts";
+import { csvLayout } from "../../../formats/csv/csv_layout.ts";
+import { csvColumnsOf, csvFinderOf } from "../../../formats/csv/csv_reader.ts";
+import { jsonFieldsOf } from "../../../formats/json_columns.ts";
 import { lineFinderOf } from "../../../formats/lines.ts";
 import { readSplit } from "../../../formats/read.ts";
 import { sourceFiles } from "../../../formats/source_files.ts";
@@ -23,22 +25,25 @@ import { applied, identifier, named, select, sqlTypeOf } from "../common/sql_tex
 import { storeRows } from "../engine/rows.ts";
 import type { Session } from "../engine/session.ts";
 import { constantOf, pathColumnsOf } from "./path_columns.ts";
-import { plainReader } from "./plain_records.ts";
+import { type PlainReader, plainReader } from "./plain_records.ts";
 
 /** The numbers of bad and good rows in a split. */
 export type Counts = [bad: number, good: number];
 
-/** Returns the columns that the options declare, or else those of the CSV files' headers. */
+/** Returns the columns that the options declare, or else those that planning has found. */
 export async function textSchema(source: Source, splits: readonly Split[]): Promise<Schema> {
   const { options } = source;
   let layout = splits[0]?.layout;
-  if (layout === undefined && options.columns === undefined) {
+  if (layout === undefined && options.columns === undefined && source.format === "csv") {
     const storage = new Storage(options);
     const [first] = await sourceFiles(storage, source);
     const request = { storage, options, blockSize: Infinity, firstLayout: undefined, folderColumns: [] };
     layout = first && await csvLayout({ ...request, ...first });
   }
-  return fieldsOf({ options, layout }).map(({ name, type }) => ({ name, type: sqlTypeOf(type) }));
+  return fieldsOf({ ...source, ...splits[0], layout }).map(({ name, type }) => ({
+    name,
+    type: sqlTypeOf(type),
+  }));
 }
 
 /**
@@ -53,15 +58,15 @@ export async function plainQuery(
   const reader = plainReader(split);
   if (reader === undefined) return undefined;
   const path = session.newPath();
-  const lines = await copyRecords(split, new RegExp(`(?:${reader.record})*`, "y"), path);
+  const lines = await copyRecords(split, reader, path);
   if (lines === undefined) return void rmSync(path);
   counts[1] = lines;
   const constants = pathColumnsOf(split);
-  // Without `columns`, a column that only other files have is empty.
-  const missing = split.options.columns === undefined ? "" : null;
+  // A column that only other files have is empty.
+  const missing = new Map(fieldsOf(split).map(({ name, type }) => [name, type.isNullable ? null : ""]));
   const items = schema.map(({ name, type }) =>
     named(
-      reader.columns.get(name) ?? constantOf(constants.has(name) ? constants.get(name) : missing, type),
+      reader.columns.get(name) ?? constantOf((constants.has(name) ? constants : missing).get(name), type),
       name,
     )
   );
@@ -105,17 +110,16 @@ function withMicroseconds({ name, type }: Field<Declared>): Field<Declared> {
   return { name, type: type.kind === "date" ? { ...type, kind: "instant(us)" } : type };
 }
 
-function fieldsOf({ options, layout }: Pick<Split, "options" | "layout">): Field<Declared>[] {
-  if (options.columns !== undefined) return declaredFields(options.columns);
-  const columns = (layout as CsvLayout | undefined)?.columns ?? [];
-  return columns.map(({ name }) => ({ name, type: { kind: "string", isNullable: true } }));
+function fieldsOf(split: Pick<Split, "format" | "options" | "layout" | "inferred">): Field<Declared>[] {
+  if (split.format !== "csv" || split.layout === undefined) return jsonFieldsOf(split);
+  return csvColumnsOf(split).map(({ name, type }) => ({ name, type: parseType(type) }));
 }
 
 /**
- * Copies the bytes of a split to `path`, as UTF-8 with LF, while `records` matches all of it. Returns
- * `undefined` if it does not, and else the number of lines if bad rows are counted.
+ * Copies the bytes of a split to `path`, as UTF-8 with LF, while its records are plain. Returns
+ * `undefined` if one is not, and else the number of lines if bad rows are counted.
  */
-async function copyRecords(split: Split, records: RegExp, path: string): Promise<number | undefined> {
+async function copyRecords(split: Split, reader: PlainReader, path: string): Promise<number | undefined> {
   const finder = split.format === "csv" ? csvFinderOf(split) : lineFinderOf(split);
   const isCounting = split.options.badRows === "skip";
   const source = new TextSplit(new Storage(split.options), split, finder);
@@ -126,7 +130,7 @@ async function copyRecords(split: Split, records: RegExp, path: string): Promise
       checkTask();
       if (given === undefined) return undefined;
       const text = given.toString("latin1").replaceAll("\r\n", "\n");
-      if (!matchesAll(records, text)) return undefined;
+      if (!reader.isPlain(text)) return undefined;
       if (isCounting) lines += text.split("\n").length - 1;
       writeFileSync(copy, text.length === given.length ? given : Buffer.from(text, "latin1"));
     }
@@ -151,13 +155,4 @@ function toUtf8(encoding: string): (bytes: Buffer) => Buffer | undefined {
       return undefined;
     }
   };
-}
-
-function matchesAll(records: RegExp, text: string): boolean {
-  records.lastIndex = 0;
-  try {
-    return records.test(text) && records.lastIndex === text.length;
-  } catch {
-    return false; // a line of several megabytes can exhaust the stack of a regular expression
-  }
 }
