@@ -111,10 +111,10 @@ const DENO: Runtime = {
     return Deno.mainModule ?? ""; // threads have none
   },
   get isRepl() {
-    return /\/\$deno\$(?:repl|jupyter)\.\w+$/.test(this.mainModule);
+    return /\/\$deno\$(?:repl|jupyter\w*)\.\w+$/.test(this.mainModule);
   },
   get display() {
-    if (!/\/\$deno\$jupyter\.\w+$/.test(this.mainModule)) return undefined;
+    if (!/\/\$deno\$jupyter\w*\.\w+$/.test(this.mainModule)) return undefined;
     return (media: Record<string, string>) => Deno.jupyter.display(media, { raw: true });
   },
   get exitCode() {
