@@ -30,7 +30,21 @@ export type {
   WriteTextOptions,
 } from "./formats/common/format.ts";
 export type { ParquetColumns, ParquetType } from "./formats/common/parquet_columns.ts";
-export type { Expressions, JoinKeys, SortOrder } from "./table/arguments.ts";
+export type { Expressions, JoinKeys, Key, SortOrder } from "./table/arguments.ts";
+export { fromRows } from "./table/from_rows.ts";
+export type {
+  AsofOptions,
+  DistinctOptions,
+  ExplodeOptions,
+  JoinOptions,
+  PartitionOptions,
+  PivotOptions,
+  PivotValue,
+  SampleOptions,
+  SetOptions,
+  SortOptions,
+  UnpivotOptions,
+} from "./table/options.ts";
 export {
   fromBag,
   readCsv,
@@ -50,12 +64,5 @@ export {
   type SqlTable,
   type SqlValue,
 } from "./table/sql.ts";
-export {
-  type JoinOptions,
-  type PartitionOptions,
-  type PersistedTable,
-  type Row,
-  type SortOptions,
-  Table,
-} from "./table/table.ts";
+export { type PersistedTable, type Row, Table } from "./table/table.ts";
 export type { Direction, JoinKind } from "./table/tasks/common/contract.ts";

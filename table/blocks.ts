@@ -107,12 +107,7 @@ async function broadcast(stages: Stages, leaf: Stage, tasks: number): Promise<St
 async function matches(stages: Stages, source: Stage, leaf: Stage, edges: readonly Edge[]): Promise<Stage> {
   const [tasks, count] = [lengthOf(source), partitionsFor(stages.limits, leaf.estimate)];
   const keys = edges.map(({ from: { type } }, i) => ({ sql: `${RESERVED}key_${i}`, type }));
-  const positions = stages.reading(
-    "match",
-    { kind: "position" },
-    Array.from({ length: tasks }, (_, i) => [i]),
-    0,
-  );
+  const positions = stages.positions("match", tasks);
   const wanted = combined([{ ...source, owned: [] }, positions], "match", ([rows, position]) => {
     const items = edges.map(({ from }, i) => `${from.sql} as ${keys[i]?.sql}`);
     return `from (select distinct ${items.join(", ")} from (${rows})), (${position})`;

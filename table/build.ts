@@ -15,17 +15,9 @@ import {
   shuffled,
 } from "./exchanges.ts";
 import type { CheckedQuery, Node } from "./plans.ts";
+import { limited, numbered, skipped } from "./positions.ts";
 import { scanOf } from "./scans.ts";
-import {
-  bytesOf,
-  concatenated,
-  lengthOf,
-  sliceOf,
-  type Stage,
-  type Stages,
-  type Stored,
-  withClauses,
-} from "./stages.ts";
+import { concatenated, lengthOf, type Stage, type Stages, withClauses } from "./stages.ts";
 import { approximateInAll, comparedRows } from "./tasks/common/comparison.ts";
 import type { Derived, Step, Work } from "./tasks/common/contract.ts";
 import { applied } from "./tasks/common/sql_text.ts";
@@ -119,6 +111,10 @@ async function stageOf(
       return await sorted(stages, input, step, plan.partitions);
     case "limit":
       return await limited(stages, withClauses(input, name, [step.clause]), step.count);
+    case "offset":
+      return await skipped(stages, input, step.count);
+    case "number":
+      return numbered(stages, input, step, before[0] as Step);
     case "concat":
       return concatenated(inputs.map((stage, i) => withClauses(stage, name, [step.clauses[i] as string])));
   }
@@ -199,28 +195,4 @@ async function exchanged(
     name,
     await routeOf(stage, partitions ?? partitionsFor(stages.limits, stage.estimate)),
   );
-}
-
-/** Computes one partition, and then twice as many at a time, until they have `count` rows. */
-async function limited(stages: Stages, input: Stage, count: number): Promise<Stage> {
-  const first = (stage: Stage, rows: number) => withClauses(stage, "limit", [`select * limit ${rows}`]);
-  const length = lengthOf(input);
-  if (length === 1) return first(input, count);
-  // Hold what the partitions share, or each graph below would repeat the shuffle that makes it.
-  const held = stages.withInputsHeld(input);
-  const stored: Stored[] = [];
-  let left = count;
-  do {
-    const next = sliceOf(held, stored.length, 2 * stored.length + 1);
-    for (const one of (await stages.measured(first(next, left), "limit", true, "rows")).stored) {
-      if (stored.length === 0 || left > 0) stored.push(one);
-      left -= Math.min(one.rows, left);
-    }
-  } while (left > 0 && stored.length < length);
-  stages.job.release(held.owned);
-  const [before, last] = [stored.slice(0, -1), stored.slice(-1)];
-  const rest = count - before.reduce((rows, one) => rows + one.rows, 0);
-  const branches = [stages.readingStored("limit", before), first(stages.readingStored("limit", last), rest)]
-    .flatMap(({ branches }) => branches).filter(({ partitions }) => partitions.length > 0);
-  return { branches, estimate: bytesOf(stored), owned: stored.map(({ piece }) => piece) };
 }

@@ -31,6 +31,8 @@ export interface Plan {
   readonly partitions?: number | undefined;
   /** For `derive`. */
   readonly derived?: Pick<Derived, "type" | "fn">;
+  /** If its operator depends on rows: computes those, and returns the plan that takes its place in a job. */
+  readonly resolve?: (job: Job) => Promise<Plan>;
   /** For the operator `given`: returns a stage that has at least the columns `wanted`. */
   readonly build?: (stages: Stages, wanted: Schema) => Stage | Promise<Stage>;
 }
@@ -59,7 +61,7 @@ export interface CheckedQuery {
 export async function checkQuery(job: Job, last: Plan, method: string, use: Use): Promise<CheckedQuery> {
   const limits = currentLimits();
   checkStepCount("Table", last);
-  const uses = usesOf(last);
+  const uses = await usesOf(job, last);
   const origins = uses.map(({ plan }) => plan).filter((plan) => "pure" in plan);
   if (job.isCached && origins.some(({ pure }) => pure === undefined)) throw pureNotStated("a Table");
   const packs = await Promise.all(
@@ -105,14 +107,17 @@ export async function checkQuery(job: Job, last: Plan, method: string, use: Use)
 }
 
 /** Lists the plans that `last` is made from, each once, and inputs first. */
-function usesOf(last: Plan): { readonly plan: Plan; readonly inputs: readonly number[] }[] {
+async function usesOf(job: Job, last: Plan): Promise<{ plan: Plan; inputs: readonly number[] }[]> {
   const uses: { plan: Plan; inputs: number[] }[] = [];
   const positions = new Map<Plan, number>();
-  const visit = (plan: Plan): number => {
-    const index = positions.get(plan) ?? uses.push({ plan, inputs: plan.inputs.map(visit) }) - 1;
-    positions.set(plan, index);
-    return index;
+  const visit = async (given: Plan): Promise<number> => {
+    const known = positions.get(given);
+    if (known !== undefined) return known;
+    const [plan, inputs] = [await given.resolve?.(job) ?? given, [] as number[]];
+    for (const input of plan.inputs) inputs.push(await visit(input));
+    positions.set(given, uses.length);
+    return uses.push({ plan, inputs }) - 1;
   };
-  visit(last);
+  await visit(last);
   return uses;
 }

@@ -214,6 +214,11 @@ export class Stages {
     return { branches: [branch], estimate, owned: [], isScan: true };
   }
 
+  /** Returns a stage whose partitions each have one row, with their position. */
+  positions(name: string, length: number): Stage {
+    return this.reading(name, { kind: "position" }, Array.from({ length }, (_, i) => [i]), 0);
+  }
+
   /** Returns a stage that has each of these pieces as a partition. */
   readingStored(name: string, stored: readonly Stored[], owned: Stage["owned"] = []): Stage {
     return {
@@ -248,10 +253,12 @@ export class Stages {
       ...this.job.annotationsFor(steps, "destination" in end ? "written" : "rows"),
       ...options.annotations,
     };
+    // They don't change a piece, which a cache may have.
+    const forms = end.kind === "piece" || end.kind === "divide" ? [] : this.#step.forms ?? [];
     const run = tableTask("runPass", {
       name: prefix,
       label,
-      shared: { sql, formats, values, functions, end, approximate: this.#approximate },
+      shared: { sql, formats, values, functions, end, forms, approximate: this.#approximate },
       settings: { stage: this.names.ofStage(this.#step, ACTIONS[end.kind] ?? name) },
       options: { ...this.job.passOptions, ...this.isImpure && { pure: false }, ...options, annotations },
     });

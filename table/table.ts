@@ -1,9 +1,9 @@
 /**
- * `Table`: a lazy dataframe in partitions, whose steps DuckDB runs. This module checks the user's arguments,
- * and says which operator each method makes.
+ * `Table`: a lazy dataframe in partitions, whose steps DuckDB runs. This module has its methods, and runs its
+ * jobs. `operators.ts` makes the plans.
  */
 
-import { type Bag, ITERATE_OPTIONS, type IterateOptions, PARTITIONS } from "../bag/bag.ts";
+import { type Bag, ITERATE_OPTIONS, type IterateOptions } from "../bag/bag.ts";
 import type { Submitter } from "../client/client.ts";
 import { fixedValue } from "../client/functions/function_source.ts";
 import { withoutOptions } from "../client/submitter.ts";
@@ -11,70 +11,44 @@ import type { JobOptions } from "../collection/job.ts";
 import { writeOutput, type Written } from "../collection/output.ts";
 import { iterateJob, runJob, separateOptions } from "../collection/runs.ts";
 import type { WriteCsvOptions, WriteOptions, WriteTextOptions } from "../formats/common/format.ts";
-import {
-  type Declared,
-  declaredFields,
-  PARQUET_COLUMNS,
-  type ParquetType,
-  type ParquetValue,
-} from "../formats/common/parquet_columns.ts";
+import type { ParquetColumns, ParquetType, ParquetValue } from "../formats/common/parquet_columns.ts";
 import { sinkOf } from "../formats/options.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, listOf, oneOf, type Validator, whole } from "../internal/options/validators.ts";
+import { FUNCTION, type Validator } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
-import { checkArgument, checkOptions, type Validators } from "../runtime/options/options.ts";
-import {
-  assignmentsOf,
-  type Expressions,
-  type JoinKeys,
-  NAMES,
-  pairsOf,
-  type SortOrder,
-  termsOf,
-} from "./arguments.ts";
+import { checkArgument, checkOptions } from "../runtime/options/options.ts";
+import type { Expressions, JoinKeys, Key, SortOrder } from "./arguments.ts";
 import { bagOf } from "./bags.ts";
 import { lastStage } from "./build.ts";
 import { explanationOf } from "./explanation.ts";
+import * as operators from "./operators.ts";
+import type {
+  AsofOptions,
+  DistinctOptions,
+  ExplodeOptions,
+  JoinOptions,
+  PartitionOptions,
+  PivotOptions,
+  SampleOptions,
+  SetOptions,
+  SortOptions,
+  UnpivotOptions,
+} from "./options.ts";
+import { pivot } from "./pivot.ts";
 import { type CheckedQuery, checkQuery, type Plan } from "./plans.ts";
 import { allRows, partitionRows, writerOf } from "./results.ts";
-import { EXPRESSION, type Expression, NAME, partsOf } from "./sql.ts";
-import type { Derived, JoinKind, Step, Use } from "./tasks/common/contract.ts";
-import { sqlTypeOf } from "./tasks/common/sql_text.ts";
+import { type Expression, Sql } from "./sql.ts";
+import { storeResult } from "./stored.ts";
+import type { Derived, Step, Use } from "./tasks/common/contract.ts";
 
 /** A row of a Table. The manual lists the JavaScript type of each SQL type. */
 export type Row = Record<string, unknown>;
-
-/** Options of the methods that move rows between partitions. */
-export interface PartitionOptions {
-  /** Shuffles the rows into this many partitions. Default: the number follows their bytes. */
-  partitions?: number;
-}
-
-/** Options of {@linkcode Table.join}. */
-export interface JoinOptions extends PartitionOptions {
-  /** The kind of join, as in SQL. `"semi"` and `"anti"` give only the left columns. Default: `"inner"`. */
-  how?: JoinKind;
-}
-
-/** Options of {@linkcode Table.sort}. */
-export interface SortOptions extends PartitionOptions {
-  /** Keeps only this many first rows, which needs no shuffle. They must fit into one task. Default: all. */
-  limit?: number;
-}
 
 /** A Table whose rows are stored on the workers; see {@linkcode Table.persist}. */
 export interface PersistedTable extends Table, Disposable {
   /** Frees the rows, as `using` does. This Table, and those made from it, can't be run afterwards. */
   release(): void;
 }
-
-const PARTITION_OPTIONS: Validators<PartitionOptions> = { partitions: PARTITIONS };
-const JOIN_OPTIONS: Validators<JoinOptions> = {
-  ...PARTITION_OPTIONS,
-  how: oneOf("inner", "left", "full", "semi", "anti"),
-};
-const SORT_OPTIONS: Validators<SortOptions> = { ...PARTITION_OPTIONS, limit: whole(0) };
-const ARGUMENTS = listOf("expressions", EXPRESSION, 0, 1000);
 
 const AS_TABLE: Use = { kind: "table" };
 const AS_OBJECTS: Use = { kind: "javascript" };
@@ -86,7 +60,7 @@ export let planOf: (table: Table) => Plan;
 
 /**
  * Rows with typed columns, in partitions, which workers process with DuckDB. Make one with `readParquet`,
- * `readCsv`, `readNdjson`, `fromBag` or `query`.
+ * `readCsv`, `readNdjson`, `fromRows`, `fromBag` or `query`.
  *
  * Methods that return a Table only describe work. The others run a job, which first checks all expressions,
  * and rejects with a `TypeError` if one is wrong or would act by partition. The result is that of one DuckDB.
@@ -127,11 +101,7 @@ export class Table implements AsyncIterable<Row> {
 
   /** Keeps the rows for which `condition` is true. */
   filter(condition: Expression): Table {
-    checkArgument("Table.filter", "condition", condition, EXPRESSION);
-    return this.#then(
-      "filter",
-      (formulaOf) => ({ kind: "filter", condition: formulaOf(partsOf(condition)) }),
-    );
+    return this.#with(operators.filter(this.#plan, condition));
   }
 
   /**
@@ -139,25 +109,14 @@ export class Table implements AsyncIterable<Row> {
    * `select("id", { gross: "net * 1.2" })`.
    */
   select(...columns: readonly (string | Expressions)[]): Table {
-    const assignments = assignmentsOf("Table.select", columns, { allowsNames: true });
-    if (columns.every((one) => typeof one !== "string" && Object.keys(one).length === 0)) {
-      throw wrongArgument("Table.select needs at least one column");
-    }
-    return this.#then(
-      "select",
-      (formulaOf) => ({ kind: "select", columns: assignments(formulaOf), keepsOthers: false }),
-    );
+    return this.#with(operators.select(this.#plan, columns));
   }
 
   /**
    * Adds columns, or replaces those of the same names. In an expression, such a name means the old column.
    */
   withColumns(columns: Expressions): Table {
-    const assignments = assignmentsOf("Table.withColumns", [columns]);
-    return this.#then(
-      "withColumns",
-      (formulaOf) => ({ kind: "select", columns: assignments(formulaOf), keepsOthers: true }),
-    );
+    return this.#with(operators.withColumns(this.#plan, columns));
   }
 
   /**
@@ -167,7 +126,7 @@ export class Table implements AsyncIterable<Row> {
    *
    * @param type The type of its results, as in the option `columns` of a Bag's `writeParquet`. A result that
    * does not fit fails the job. With `?`, it may be `null` or `undefined`.
-   * @param inputs An expression for each of its arguments. SQL's `NULL` is passed as `null`.
+   * @param inputs A name or an expression for each of its arguments. SQL's `NULL` is passed as `null`.
    * @throws {FunctionSourceError} If `fn` can't be sent.
    */
   derive<const T extends ParquetType, Args extends unknown[]>(
@@ -176,79 +135,161 @@ export class Table implements AsyncIterable<Row> {
     inputs: readonly Expression[],
     fn: (...values: Args) => ParquetValue<T> | (null extends ParquetValue<T> ? undefined : never),
   ): Table {
-    const what = "Table.derive";
-    checkArgument(what, "name", name, NAME);
-    checkArgument(what, "type", type, PARQUET_COLUMNS.parts as Validator);
-    checkArgument(what, "inputs", inputs, ARGUMENTS);
-    checkArgument(what, "fn", fn, FUNCTION);
-    const [declared, expressions] = [declaredFields({ type })[0]?.type as Declared, [...inputs]];
-    const column = { name, type: sqlTypeOf(declared) };
-    const derived = { type: declared, fn: fixedValue(fn, Table.prototype.derive) as Derived["fn"] };
-    return this.#then(
-      "derive",
-      (formulaOf) => ({ kind: "derive", column, inputs: expressions.map(partsOf).map(formulaOf) }),
-      { derived },
-    );
+    checkArgument("Table.derive", "fn", fn, FUNCTION);
+    const fixed = fixedValue(fn, Table.prototype.derive) as Derived["fn"];
+    return this.#with(operators.derive(this.#plan, name, type, inputs, fixed));
+  }
+
+  /** Gives columns new names, as in `rename({ old_name: "new_name" })`. They keep their places. */
+  rename(names: Readonly<Record<string, string>>): Table {
+    return this.#with(operators.rename(this.#plan, names));
+  }
+
+  /** Keeps all columns but these. */
+  drop(...names: readonly string[]): Table {
+    return this.#with(operators.drop(this.#plan, names));
   }
 
   /**
-   * Gives one row for each value of the columns `by`, with these and `columns`, as SQL's `GROUP BY` does.
-   * Without keys, it gives one row for all.
+   * Declares the types of some columns, as in `as({ orders: "number", total: "decimal(18,2)?" })`, and keeps
+   * the others. JavaScript gets their values as a Bag would: a decimal as text, an instant as a
+   * `Temporal.Instant`.
+   *
+   * Numbers convert into each other, and so do days and timestamps; any other mismatch is refused before rows
+   * are read. A value that would change fails the job, and so does `NULL` without `?`.
    */
-  aggregate(by: readonly string[], columns: Expressions, options: PartitionOptions = {}): Table {
-    return this.#byKey("aggregate", by, columns, options);
+  as(columns: ParquetColumns): Table {
+    return this.#with(operators.as(this.#plan, columns));
+  }
+
+  /**
+   * Gives one row for each value of the keys `by`, with these and `columns`, as SQL's `GROUP BY` does. Keys
+   * are written as in `select`: `["city", { year: "year(day)" }]`. Without keys, it gives one row for all.
+   */
+  aggregate(
+    by: readonly (string | Expressions)[],
+    columns: Expressions,
+    options: PartitionOptions = {},
+  ): Table {
+    return this.#with(operators.aggregate(this.#plan, by, columns, options));
   }
 
   /**
    * Adds columns with window functions, such as `"rank() over (order by amount desc)"`. Each `OVER` is
-   * partitioned by the columns `by`. The rows of one key must fit into one task.
+   * partitioned by the keys `by`. The rows of one key must fit into one task.
    */
-  window(by: readonly string[], columns: Expressions, options: PartitionOptions = {}): Table {
-    return this.#byKey("window", by, columns, options);
+  window(by: readonly Key[], columns: Expressions, options: PartitionOptions = {}): Table {
+    return this.#with(operators.window(this.#plan, by, columns, options));
+  }
+
+  /**
+   * Gives one row for each value of `by`, and a column for each value of `on`, as in
+   * `pivot(["city"], "year", "sum(amount)")`. A column is named after its value, and `NULL` gives `"NULL"`.
+   *
+   * Without the option `values`, each job computes the cells first to find the columns, also for `schema` and
+   * `explain`. It rejects with a `TypeError` if there are more than 1,000 values.
+   *
+   * @param cells An aggregate, or several by name, which give columns such as `2026_total`. A cell without
+   * rows has the aggregate of none: 0 for a count, and `NULL` for a sum.
+   */
+  pivot(
+    by: readonly (string | Expressions)[],
+    on: Key,
+    cells: Expression | Expressions,
+    options: PivotOptions = {},
+  ): Table {
+    return this.#with(pivot(this.#plan, by, on, cells, options));
+  }
+
+  /**
+   * Gives a row for each of some columns, with its `name` and its `value`, also if that is `NULL`. The other
+   * columns are repeated.
+   *
+   * @param columns Their names, or those of all others, as in `{ except: ["id"] }`. They need a common type.
+   */
+  unpivot(
+    columns: readonly string[] | { readonly except: readonly string[] },
+    options: UnpivotOptions = {},
+  ): Table {
+    return this.#with(operators.unpivot(this.#plan, columns, options));
+  }
+
+  /**
+   * Gives a row for each item of a list, which takes the place of the list. The other columns are repeated.
+   */
+  explode(name: string, options: ExplodeOptions = {}): Table {
+    return this.#with(operators.explode(this.#plan, name, options));
   }
 
   /** Keeps one of each set of equal rows. */
-  distinct(options: PartitionOptions = {}): Table {
-    checkOptions("Table.distinct", options, PARTITION_OPTIONS);
-    return this.#then("distinct", () => ({ kind: "distinct" }), { partitions: options.partitions });
+  distinct(options?: PartitionOptions): Table;
+  /**
+   * Keeps one whole row for each value of the keys, as in `distinct(["user"], { order: { time: "desc" } })`.
+   * The result is not sorted.
+   */
+  distinct(by: Key | readonly Key[], options?: DistinctOptions): Table;
+  distinct(by: Key | readonly Key[] | PartitionOptions = {}, options?: DistinctOptions): Table {
+    return this.#with(
+      typeof by === "string" || by instanceof Sql || Array.isArray(by) || options !== undefined
+        ? operators.distinctOn(this.#plan, by as Key | readonly Key[], options)
+        : operators.distinct(this.#plan, by as PartitionOptions),
+    );
   }
 
   /**
    * Joins the rows whose keys are equal; `NULL` equals nothing. A key with the same name on both sides
-   * becomes one column, and other names must differ. A side that turns out small is sent to all workers.
-   * The planner chooses the order of a chain of joins, and tests later filters before it.
+   * becomes one column. Other names must differ, unless there is a `suffix`. A side that turns out small is
+   * sent to all workers. The planner chooses the order of a chain of joins, and tests later filters before
+   * it.
+   *
+   * @param on With the option `where`, or in a cross join, it may be `[]`.
    */
   join(right: Table, on: JoinKeys, options: JoinOptions = {}): Table {
     checkArgument("Table.join", "right", right, TABLE);
-    const pairs = pairsOf("Table.join", on);
-    checkOptions("Table.join", options, JOIN_OPTIONS);
-    const { how = "inner", partitions } = options;
-    return this.#then("join", () => ({ kind: "join", on: pairs, how }), {
-      partitions,
-      inputs: [this.#plan, right.#plan],
-    });
+    return this.#with(operators.join(this.#plan, right.#plan, on, options));
   }
 
   /**
-   * Sorts the rows by some columns, with nulls last by default. `filter`, `select`, `withColumns`, `derive`,
-   * `limit`, `persist`, `toBag` and the methods that give or write rows keep that order.
+   * Joins each row with the last right row at or before it, as in
+   * `trades.joinAsof(prices, "time", { by: "symbol" })`. Neither side needs a sort. If several right rows
+   * have that time, it takes any.
+   *
+   * @param on The column to compare, or `{ left_name: "right_name" }`. If both have one name, the result has
+   * the left value.
+   */
+  joinAsof(right: Table, on: string | Readonly<Record<string, string>>, options: AsofOptions = {}): Table {
+    checkArgument("Table.joinAsof", "right", right, TABLE);
+    return this.#with(operators.joinAsof(this.#plan, right.#plan, on, options));
+  }
+
+  /**
+   * Sorts the rows by some keys, with nulls last by default. The methods that work row by row keep that
+   * order, and so do `limit`, `offset`, `persist`, `toBag` and those that give or write rows.
    */
   sort(order: SortOrder, options: SortOptions = {}): Table {
-    const terms = termsOf("Table.sort", order);
-    checkOptions("Table.sort", options, SORT_OPTIONS);
-    const { limit, partitions } = options;
-    if (limit !== undefined && partitions !== undefined) {
-      throw wrongArgument('Table.sort takes the option "limit" or "partitions", not both');
-    }
-    return this.#then("sort", () => ({ kind: "sort", order: terms, ...limit !== undefined && { limit } }), {
-      partitions,
-    });
+    return this.#with(operators.sort(this.#plan, order, options));
   }
 
   /** Keeps `count` rows: the first after a sort, and otherwise any. It reads few partitions beyond them. */
   limit(count: number): Table {
-    checkArgument("Table.limit", "count", count, whole(0));
-    return this.#then("limit", () => ({ kind: "limit", count }));
+    return this.#with(operators.slice("limit", this.#plan, count));
+  }
+
+  /** Leaves out `count` rows: the first after a sort, and otherwise any. */
+  offset(count: number): Table {
+    return this.#with(operators.slice("offset", this.#plan, count));
+  }
+
+  /**
+   * Keeps each row with the probability `size`, or with `{ rows: 100 }` that many, which must fit into one
+   * task. The result is not sorted.
+   *
+   * The choice depends on the seed, the rows and their partitions, and not on later steps or on a task that
+   * runs again. The partitions of files follow their sizes and `blockSize`, and those of a join also the
+   * number of threads. For a choice by key alone, filter by `hash(id) % 100 < 5`.
+   */
+  sample(size: number | { readonly rows: number }, options: SampleOptions = {}): Table {
+    return this.#with(operators.sample(this.#plan, size, options));
   }
 
   /**
@@ -256,9 +297,25 @@ export class Table implements AsyncIterable<Row> {
    */
   concat(...others: readonly Table[]): Table {
     for (const other of others) checkArgument("Table.concat", "others", other, TABLE);
-    return this.#then("concat", () => ({ kind: "concat" }), {
-      inputs: [this, ...others].map((table) => table.#plan),
-    });
+    return this.#with(operators.concat("concat", [this, ...others].map(planOf)));
+  }
+
+  /** Like {@linkcode Table.concat}, but keeps one of each set of equal rows. */
+  union(...others: readonly Table[]): Table {
+    for (const other of others) checkArgument("Table.union", "others", other, TABLE);
+    return this.#with(operators.concat("union", [this, ...others].map(planOf)));
+  }
+
+  /** Keeps the rows that `other` has too. Both need the same columns, in any order. `NULL` equals `NULL`. */
+  intersect(other: Table, options: SetOptions = {}): Table {
+    checkArgument("Table.intersect", "other", other, TABLE);
+    return this.#with(operators.compared("intersect", this.#plan, other.#plan, options));
+  }
+
+  /** Keeps the rows that `other` lacks. Both need the same columns, in any order. `NULL` equals `NULL`. */
+  except(other: Table, options: SetOptions = {}): Table {
+    checkArgument("Table.except", "other", other, TABLE);
+    return this.#with(operators.compared("except", this.#plan, other.#plan, options));
   }
 
   /** Returns a Bag of the rows, in their order. `T` is not checked against them. */
@@ -271,43 +328,13 @@ export class Table implements AsyncIterable<Row> {
    * result, and computed again if their worker is lost.
    */
   async persist(options: JobOptions = {}): Promise<PersistedTable> {
-    const { stored, result: { schema, approximate, isOrdered }, history, isImpure } = await this.#run(
-      "persist",
-      options,
-      AS_TABLE,
-      async (query) => {
-        const { stages } = query;
-        // These pieces must be its own, even if it is a persisted Table already.
-        const { stored } = await stages.measured(
-          { ...await lastStage(query), stored: undefined },
-          "persist",
-          false,
-        );
-        await stages.job.checkRows();
-        stages.job.disown(stored.map(({ piece }) => piece));
-        return {
-          stored,
-          result: resultOf(query),
-          history: stages.job.history,
-          isImpure: stages.isImpure,
-        };
-      },
-    );
-    let isReleased = false;
-    const release = () => {
-      isReleased = true;
-      for (const { piece } of stored) piece.release();
-    };
-    const table = newTable(this.#submitter, {
-      method: "persisted",
-      origin: () => ({ kind: "given", schema, approximate, isOrdered }),
-      build(stages) {
-        if (isReleased) throw wrongArgument("Cannot run a Table whose persisted rows have been released");
-        stages.job.inherit(history);
-        stages.isImpure ||= isImpure;
-        return stages.readingStored("persisted", stored);
-      },
+    const { plan, release } = await this.#run("persist", options, AS_TABLE, async (query) => {
+      const rows = await storeResult(query, "persist", "persisted", false);
+      await query.stages.job.checkRows();
+      query.stages.job.disown(rows.stored.map(({ piece }) => piece));
+      return rows;
     });
+    const table = newTable(this.#submitter, plan);
     return Object.assign(table, { release, [Symbol.dispose]: release });
   }
 
@@ -373,27 +400,8 @@ export class Table implements AsyncIterable<Row> {
     return this.#write("writeNdjson", "ndjson", folder, options);
   }
 
-  /** Returns a Table that is made from this one, unless `more` names other inputs. */
-  #then(method: string, origin: Plan["origin"], more: Partial<Plan> = {}): Table {
-    return new Table(this.#submitter, { method: `Table.${method}`, inputs: [this.#plan], origin, ...more });
-  }
-
-  #byKey(
-    kind: "aggregate" | "window",
-    given: readonly string[],
-    columns: Expressions,
-    options: PartitionOptions,
-  ): Table {
-    const what = `Table.${kind}`;
-    checkArgument(what, "by", given, NAMES);
-    const [by, assignments] = [[...given], assignmentsOf(what, [columns])];
-    if (by.length + Object.keys(columns).length === 0) {
-      throw wrongArgument(`${what} needs at least one column`);
-    }
-    checkOptions(what, options, PARTITION_OPTIONS);
-    return this.#then(kind, (formulaOf) => ({ kind, by, columns: assignments(formulaOf) }), {
-      partitions: options.partitions,
-    });
+  #with(plan: Plan): Table {
+    return new Table(this.#submitter, plan);
   }
 
   #rows(method: string, options: JobOptions): Promise<Row[]> {

@@ -6,7 +6,7 @@ import { chunkOf, chunksOfRows, pieceOf as bagPieceOf } from "../../collection/t
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Pass, PassInput, PieceNote, Schema } from "./common/contract.ts";
-import { TARGET } from "./common/sql_text.ts";
+import { columnOf, TARGET } from "./common/sql_text.ts";
 import { NO_ROWS, PieceFiles, summarize, type Summary } from "./engine/pieces.ts";
 import { rowsIn, storeQuery } from "./engine/rows.ts";
 import type { Session } from "./engine/session.ts";
@@ -31,14 +31,15 @@ export interface TaskQuery {
 export async function endPass(
   session: Session,
   { sql: query, describe }: TaskQuery,
-  { end, approximate }: Pass,
+  { end, forms, approximate }: Pass,
   { index, bounds = [] }: PassInput,
   skipped: Skipped,
 ): Promise<Ended> {
   const output = (value: unknown, rows: number) => ({ result: { value, skipped } satisfies Output, rows });
+  const formOf = (name: string) => columnOf(forms, name)?.type ?? "values";
   switch (end.kind) {
     case "rows": {
-      const rows = (await Array.fromAsync(rowsIn(session, await storeQuery(session, query)))).flat();
+      const rows = (await Array.fromAsync(rowsIn(session, await storeQuery(session, query), formOf))).flat();
       return output(rows, rows.length);
     }
     case "piece":
@@ -53,7 +54,7 @@ export async function endPass(
       );
     case "bag": {
       const table = await storeQuery(session, query);
-      const chunks = await Array.fromAsync(rowsIn(session, table), (rows) => chunksOfRows(rows));
+      const chunks = await Array.fromAsync(rowsIn(session, table, formOf), (rows) => chunksOfRows(rows));
       const summaries = await summarize(session, `from ${table}`, await session.describe(table), approximate);
       return {
         result: bagPieceOf([chunkOf({ rows: [], skipped }), ...chunks.flat()]),

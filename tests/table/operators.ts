@@ -92,7 +92,7 @@ Deno.test("Table", async (t) => {
     assertThrows(() => sales.filter(((row: unknown) => row) as never), TypeError, "Table.derive");
     assertThrows(() => sales.select(), TypeError, "at least one column");
     assertThrows(() => sales.sort({ city: "asc", 2024: "desc" }), TypeError, "Pass a list");
-    assertThrows(() => sales.join(sales, "id", { how: "right" as never }), TypeError, '"left"');
+    assertThrows(() => sales.join(sales, "id", { how: "outer" as never }), TypeError, '"left"');
     assertThrows(() => sales.limit(-1), RangeError, "count");
     assertThrows(() => sql`${undefined as never}`, TypeError, "undefined");
     assertThrows(() => sql`${[1, "a"]}`, TypeError, "one type");

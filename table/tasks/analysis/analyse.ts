@@ -18,15 +18,22 @@ import { type Filtered, newRelation, type Relation, stepsOf } from "../statement
 import { checkStatement } from "../statements/statement.ts";
 import { Refusal } from "../statements/syntax.ts";
 import { checkNames, columnsNamed, type Compiled, compiled, describe, plainNames } from "./checked.ts";
-import { checkConcat, checkJoin, checkSort } from "./combinations.ts";
-import { nested, type Operand, united } from "./nesting.ts";
+import { compared, concatenated } from "./combinations.ts";
+import { checkAs } from "./declarations.ts";
+import { joined } from "./joins.ts";
+import { nested, type Operand } from "./nesting.ts";
+import { checkSort, distinctOn, sampled } from "./ordering.ts";
 import { checkAggregate, checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
+import { checkCells, checkDrop, checkExplode, checkRename, checkSpread, checkUnpivot } from "./reshaping.ts";
 import { checkFiles, type Reader } from "./sources.ts";
 
 /** The types whose values DuckDB would change in a Parquet file, or that other programs could not read. */
 const NOT_IN_PARQUET = /\b(?:INTERVAL|UNION|TUPLE|BIT|BIGNUM|TIME WITH TIME ZONE)\b/;
 /** The types whose values can name a folder. */
 const IN_FOLDERS = /^(?:VARCHAR|BOOLEAN|DATE|DOUBLE|UUID|ENUM\(.*\)|U?(?:(?:TINY|SMALL|BIG)INT|INTEGER))$/;
+
+/** The operators that turn each row into the same rows, in the same order, whenever they run. */
+const BY_ROW = /^(?:filter|select|rename|drop|as|explode|unpivot)$/;
 
 /** The steps of recent queries, by the hash of their text, values and columns. */
 const cache = new Memo<readonly Filtered[]>(32);
@@ -76,25 +83,30 @@ async function analyse(session: Session, query: Query): Promise<Step[]> {
 async function cachedSteps(session: Session, query: Query): Promise<readonly Filtered[]> {
   const values = { ...query.values, [NOW]: null };
   const key = createHash("sha256").update(toBytes({ ...query, values }, "query")).digest("hex");
-  return await cache.get(key, async () => await stepsOf(await resultOf(session, query)));
+  return await cache.get(key, async () => {
+    const { relation, forms } = await resultOf(session, query);
+    const steps = await stepsOf(relation);
+    const { step, conditions } = steps.at(-1) as Filtered;
+    return steps.with(-1, { step: { ...step, forms }, conditions });
+  });
 }
 
-async function resultOf(session: Session, { nodes, use }: Query): Promise<Relation> {
+async function resultOf(session: Session, { nodes, use }: Query): Promise<Operand> {
   const readers = Map.groupBy(nodes.flatMap(({ inputs }) => inputs), (index) => index);
   const [operands, tables] = [[] as Operand[], new Map<string, Relation>()];
   for (const [index, node] of nodes.entries()) {
     const inputs = node.inputs.map((input) => operands[input] as Operand);
     const catalog = new Catalog(session, index, tables);
-    const { relation, view } = await blaming(node.method, () => operandOf(catalog, node, inputs));
+    const { relation, view, forms } = await blaming(node.method, () => operandOf(catalog, node, inputs));
     // Files are cheaper to read again, with the columns and folders of each use, than to store.
     const isRepeatable = relation.isRepeatable ||
-      (/^(?:filter|select)$/.test(node.operator.kind) && inputs[0]?.relation.isRepeatable === true);
+      (BY_ROW.test(node.operator.kind) && inputs[0]?.relation.isRepeatable === true);
     const isShared = !isRepeatable && (readers.get(index)?.length ?? 0) > 1;
-    operands.push({ relation: { ...relation, isRepeatable }, view: isShared ? undefined : view });
+    operands.push({ relation: { ...relation, isRepeatable }, view: isShared ? undefined : view, forms });
   }
-  const { relation } = operands.at(-1) as Operand;
-  await checkUse(session, use, relation.schema);
-  return relation;
+  const result = operands.at(-1) as Operand;
+  await checkUse(session, use, result.relation.schema);
+  return result;
 }
 
 async function operandOf(
@@ -104,36 +116,58 @@ async function operandOf(
 ): Promise<Operand> {
   const { session, node } = catalog;
   const relations = inputs.map(({ relation }) => relation);
-  const schemas = relations.map(({ schema }) => schema);
-  const [input = [], right = []] = schemas;
+  const [first, second] = inputs as readonly [Operand, Operand];
+  const input = relations[0]?.schema ?? [];
   const of = (checked: Compiled) => nested(catalog, checked, inputs, hasPartitions);
   switch (operator.kind) {
     case "files":
       throw new Error("A reader is checked before the other steps");
     case "given":
-      return { relation: await checkGiven(catalog, operator, method) };
+      return { relation: await checkGiven(catalog, operator, method), forms: operator.forms ?? [] };
     case "query":
-      return { relation: await checkStatement(catalog, operator, relations) };
+      return { relation: await checkStatement(catalog, operator, relations), forms: [] };
     case "derive":
-      return { relation: await checkDerive(session, operator, relations[0] as Relation, node) };
+      return await checkDerive(session, operator, first, node);
     case "filter":
       return await of(await checkFilter(session, operator, input));
     case "select":
       return await of(await checkSelect(session, operator, input));
+    case "rename":
+      return await of(await checkRename(session, operator, input));
+    case "drop":
+      return await of(await checkDrop(session, operator, input));
+    case "as":
+      return await of(await checkAs(session, operator, input));
+    case "explode":
+      return await of(await checkExplode(session, operator, input, first.forms));
+    case "unpivot":
+      return await of(await checkUnpivot(session, operator, input));
+    case "cells":
+      return await of(await checkCells(session, operator, input));
+    case "spread":
+      return await of(await checkSpread(session, operator, input));
     case "aggregate":
       return await of(await checkAggregate(session, operator, input));
     case "distinct":
       return await of(compiled(input, "select distinct *"));
+    case "distinctOn":
+      return await distinctOn(catalog, operator, first, hasPartitions);
     case "window":
       return await of(await checkWindow(session, operator, input));
     case "join":
-      return await of(await checkJoin(session, operator, input, right));
+      return await joined(catalog, operator, [first, second], hasPartitions);
     case "sort":
       return await of(await checkSort(session, operator, input));
     case "limit":
-      return await of(compiled(input, `limit ${operator.count}`));
+    case "offset":
+      return await of(compiled(input, `${operator.kind} ${operator.count}`));
+    case "sample":
+      return await sampled(catalog, operator, first);
     case "concat":
-      return united(catalog, await checkConcat(session, schemas), inputs);
+      return await concatenated(catalog, inputs);
+    case "intersect":
+    case "except":
+      return await compared(catalog, operator, [first, second]);
   }
 }
 

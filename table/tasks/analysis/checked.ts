@@ -1,10 +1,13 @@
 /** What the check of an operator finds, and the parts that the checks share. */
 
 import { quoted } from "../../../formats/common/reader.ts";
-import type { Clause, Column, Schema } from "../common/contract.ts";
+import type { Clause, Column, Forms, Operator, Schema } from "../common/contract.ts";
 import { applied, columnOf, emptyQuery, folded, identifier, RESERVED } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
 import { Refusal } from "../statements/syntax.ts";
+
+/** The operator of a kind. */
+export type Of<Kind> = Operator & { readonly kind: Kind };
 
 /** An operator that has passed its check. */
 export interface Compiled {
@@ -15,6 +18,10 @@ export interface Compiled {
   readonly joinKeys?: readonly (readonly string[])[];
   /** Whether it may take sorted rows in any order. */
   readonly ignoresOrder?: boolean;
+  /** Whether its `ORDER BY` only chooses the rows of `DISTINCT ON`. */
+  readonly isUnsorted?: boolean;
+  /** The declared types of its columns, besides those that it only passes on. */
+  readonly forms?: Forms;
 }
 
 /** Returns the name by which the statement of an operator reads one of its inputs. */
@@ -23,8 +30,8 @@ export function inputName(position: number): string {
 }
 
 /** Returns the operator that applies a clause to its only input, and so gives the columns `schema`. */
-export function compiled(schema: Schema, clause: Clause): Compiled {
-  return { schema, statement: `from ${inputName(0)} ${clause}` };
+export function compiled(schema: Schema, clause: Clause): Compiled & { readonly clause: Clause } {
+  return { schema, clause, statement: `from ${inputName(0)} ${clause}` };
 }
 
 /** Returns the columns that some clauses make of the columns `input`. */

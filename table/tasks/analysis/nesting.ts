@@ -3,8 +3,9 @@
  * that a chain of them is planned as one block, like the subqueries of `query`.
  */
 
-import type { Schema } from "../common/contract.ts";
-import { folded } from "../common/sql_text.ts";
+import type { Declared } from "../../../formats/common/parquet_columns.ts";
+import type { Forms, Schema } from "../common/contract.ts";
+import { columnOf, folded } from "../common/sql_text.ts";
 import type { Catalog } from "../statements/catalog.ts";
 import type { Relation } from "../statements/relations.ts";
 import { spelledOut } from "../statements/rewrites.ts";
@@ -15,11 +16,11 @@ import {
   parseStatements,
   partsOf,
   type Query,
+  reference,
   replaced,
   type Select,
-  selectAll,
-  type SetOperation,
   subqueryOf,
+  type Tree,
 } from "../statements/syntax.ts";
 import { type Compiled, inputName, plainNames } from "./checked.ts";
 
@@ -31,6 +32,7 @@ export interface Operand {
   readonly relation: Relation;
   /** The query that a reader may put in place of the relation. */
   readonly view?: Select | undefined;
+  readonly forms: Forms;
 }
 
 /**
@@ -41,7 +43,7 @@ export interface Operand {
  */
 export async function nested(
   catalog: Catalog,
-  { schema, statement, joinKeys = [], ignoresOrder = false }: Compiled,
+  { schema, statement, joinKeys = [], ignoresOrder = false, isUnsorted = false, forms = [] }: Compiled,
   inputs: readonly Operand[],
   hasPartitions: boolean,
 ): Promise<Operand> {
@@ -60,22 +62,30 @@ export async function nested(
   );
   const view = hasPartitions ? undefined : await plainFormOf(query, schema);
   return {
-    relation: relationOf(catalog, query, schema),
+    relation: relationOf(catalog, isUnsorted ? { ...query, isUnsorted } : query, schema),
     view: sourcesIn(view).length > VIEW_SOURCES_MAX ? undefined : view,
+    forms: [
+      ...passedOn(parsed as Select, schema, inputs).filter(({ name }) => !columnOf(forms, name)),
+      ...forms,
+    ],
   };
 }
 
-/** Returns the result of `UNION ALL BY NAME`. */
-export function united(catalog: Catalog, schema: Schema, inputs: readonly Operand[]): Operand {
-  const union: SetOperation = {
-    type: "SET_OPERATION_NODE",
-    setop_type: "UNION_BY_NAME",
-    setop_all: true,
-    children: inputs.map(({ relation }) => selectAll(catalog.add(relation))),
-    modifiers: [],
-    cte_map: { map: [] },
+/** Returns the declared types of the columns that a statement takes unchanged from its inputs. */
+function passedOn({ select_list: items }: Select, schema: Schema, inputs: readonly Operand[]): Forms {
+  const formOf = ({ type, children = [], column_names: path = [] }: Tree): Declared | undefined => {
+    if (type === "OPERATOR_COALESCE") return children.every(formOf) ? formOf(children[0] as Tree) : undefined;
+    const input = path.length === 1 ? inputs[0] : inputs.find((_, i) => inputName(i) === path[0]);
+    return columnOf(input?.forms ?? [], path.at(-1) ?? "")?.type;
   };
-  return { relation: relationOf(catalog, union, schema) };
+  const [first] = items;
+  return schema.flatMap(({ name }, i) => {
+    const item = first?.class !== "STAR"
+      ? items[i]
+      : first.replace_list?.find(({ key }) => key === name)?.value ?? reference(name);
+    const type = item && formOf(item);
+    return type === undefined ? [] : [{ name, type }];
+  });
 }
 
 function sourcesIn(view: Select | undefined): From[] {
@@ -91,7 +101,7 @@ function isPreserved({ select_list, from_table: from }: Select, column: string):
   const [qualifier, name = ""] = item?.column_names ?? [];
   const sides = from.type !== "JOIN" ? [from] : [
     from.join_type !== "FULL" ? from.left : undefined,
-    from.join_type === "INNER" ? from.right : undefined,
+    from.join_type === "INNER" && from.ref_type !== "ASOF" ? from.right : undefined,
   ];
   const source = sides.find((side) => side !== undefined && side.alias === qualifier);
   return source !== undefined && (!source.isView || isPreserved(source.subquery?.node as Select, name));

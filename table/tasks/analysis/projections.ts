@@ -1,17 +1,24 @@
 /** Checks the operators that have expressions of the user. */
 
-import type { Assignment, Column, Formula, Operator, Schema } from "../common/contract.ts";
-import { folded, identifier, named, namesOf, RESERVED, select } from "../common/sql_text.ts";
+import type { Assignment, Column, Formula, Schema, Term } from "../common/contract.ts";
+import { columnOf, folded, identifier, named, RESERVED, select } from "../common/sql_text.ts";
 import { QueryError, type Session } from "../engine/session.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { callText } from "../engine/user_functions.ts";
 import { isExpanding } from "../statements/functions.ts";
 import { newRelation, type Relation } from "../statements/relations.ts";
 import { mentionsOf, print, reference, Refusal, rewritten, type Tree } from "../statements/syntax.ts";
-import { checkNames, columnsNamed, type Compiled, compiled, describe, plainNames } from "./checked.ts";
+import {
+  checkNames,
+  columnsNamed,
+  type Compiled,
+  compiled,
+  describe,
+  type Of,
+  plainNames,
+} from "./checked.ts";
 import { parse, type Parsed, shown } from "./formulas.ts";
-
-type Of<Kind> = Operator & { readonly kind: Kind };
+import type { Operand } from "./nesting.ts";
 
 /** A column of a `select` clause. */
 interface Item extends Parsed {
@@ -43,13 +50,15 @@ export async function checkSelect(
 /** Checks `aggregate`. */
 export async function checkAggregate(
   session: Session,
-  { by, columns }: Of<"aggregate">,
+  { by, columns }: Pick<Of<"aggregate">, "by" | "columns">,
   input: Schema,
-): Promise<Compiled> {
-  const keys = await columnsNamed(session, input, by);
-  checkNames([...keys, ...columns], "Choose another");
-  const items = [...plainNames(keys).map(copyOf), ...await itemsOf(session, columns, input)];
-  const clause = `${select(listOf(items))} group by ${namesOf(keys).join(", ") || "()"}`;
+): Promise<Compiled & { readonly clause: string }> {
+  checkNames([...by, ...columns], "Choose another");
+  const spelled = by.map((key) => key.formula ? key : { name: columnOf(input, key.name)?.name ?? key.name });
+  const keys = await itemsOf(session, spelled, input);
+  if (by.some(({ formula }) => formula)) await checkKeys(session, input, keys);
+  const items = [...keys, ...await itemsOf(session, columns, input)];
+  const clause = `${select(listOf(items))} group by ${keys.map((_, i) => i + 1).join(", ") || "()"}`;
   const schema = await describe(session, input, clause);
   if (schema.length !== items.length) throw new Refusal("an expression must give one column");
   return { ...compiled(schema, clause), ignoresOrder: true };
@@ -64,21 +73,27 @@ export async function checkAggregate(
 export async function checkDerive(
   session: Session,
   { column: given, inputs }: Of<"derive">,
-  relation: Relation,
+  { relation, forms }: Operand,
   node: number,
-): Promise<Relation> {
+): Promise<Operand> {
   const { schema: input, isOrdered } = relation;
   checkNames([given], "Choose another");
   const column = (await describe(session, [given], "select *"))[0] as Column;
   const values: Item[] = [];
   for (const [i, formula] of inputs.entries()) {
-    values.push({ name: `${RESERVED}${i}`, ...await parse(session, formula, input) });
+    const parsed = columnOf(input, formula.text)
+      ? copyOf(formula.text)
+      : await parse(session, formula, input);
+    values.push({ ...parsed, name: `${RESERVED}${i}` });
   }
   const inputTypes = (await describeByRow(session, input, values)).map(({ type }) => type);
   for (const [i, type] of (await session.typesOf(inputTypes)).entries()) {
     toJavaScript(session.duckdb, shown((inputs[i] as Formula).text), type);
   }
-  const call = { id: node, column, inputTypes };
+  const inputForms = values.map(({ tree: { column_names: path = [] } }) =>
+    path.length === 1 ? columnOf(forms, path[0] as string)?.type : undefined
+  );
+  const call = { id: node, column, inputTypes, inputForms };
   const item = named(callText(call, values.map(({ sql }) => sql)), column.name);
   const trees = values.map(({ tree }) => tree);
   const isOther = (name: string) => folded(name) !== folded(column.name);
@@ -101,7 +116,16 @@ export async function checkDerive(
       approximate: ([before]) => before?.approximate.filter(isOther) ?? [],
     };
   };
-  return newRelation({ schema: withColumns(input, [column]), node, isRepeatable: false, isOrdered, plan });
+  return {
+    relation: newRelation({
+      schema: withColumns(input, [column]),
+      node,
+      isRepeatable: false,
+      isOrdered,
+      plan,
+    }),
+    forms: forms.filter(({ name }) => isOther(name)),
+  };
 }
 
 /** Checks `window`. Its keys are put before those of each `OVER`. */
@@ -110,10 +134,10 @@ export async function checkWindow(
   { by, columns }: Of<"window">,
   input: Schema,
 ): Promise<Compiled> {
-  await columnsNamed(session, input, by);
+  const keys = await parseKeys(session, by, input);
   const byKeys = (node: Tree): Tree | undefined =>
     node.class === "WINDOW"
-      ? { ...node, partitions: [...by.map((name) => reference(name)), ...node.partitions ?? []] }
+      ? { ...node, partitions: [...keys.map(({ tree }) => tree), ...node.partitions ?? []] }
       : undefined;
   const own: Item[] = [];
   for (const { name, tree: given } of await itemsOf(session, columns, input, { allowsWindows: true })) {
@@ -123,6 +147,26 @@ export async function checkWindow(
   const items = withItems(input, own);
   const schema = await describeByRow(session, input, items, "Add OVER, as in sum(x) over ()");
   return compiled(schema, select(listOf(items)));
+}
+
+/** Parses and checks keys. */
+export async function parseKeys(session: Session, terms: readonly Term[], input: Schema): Promise<Parsed[]> {
+  await columnsNamed(session, input, terms.filter((term) => typeof term === "string"));
+  const keys: Item[] = [];
+  for (const [i, term] of terms.entries()) {
+    keys.push(
+      typeof term === "string" ? copyOf(term) : { name: RESERVED + i, ...await parse(session, term, input) },
+    );
+  }
+  if (terms.some((term) => typeof term !== "string")) await checkKeys(session, input, keys);
+  // In `ORDER BY` and `DISTINCT ON`, a bare number would be the position of a column.
+  return keys.map((key) => key.tree.class === "CONSTANT" ? { ...key, sql: `coalesce${key.sql}` } : key);
+}
+
+/** Throws unless each item gives one value for each row. */
+async function checkKeys(session: Session, input: Schema, keys: readonly Item[]): Promise<void> {
+  if (keys.some(({ tree }) => isExpanding(tree))) throw new Refusal("a key can't unnest a list. Use explode");
+  await describeByRow(session, input, keys, "Compute the key first, with aggregate or window");
 }
 
 /** Parses the columns that an operator computes. */

@@ -28,11 +28,23 @@ export interface Assignment {
   readonly formula?: Formula;
 }
 
+/** A key: the name of a column, or an expression. */
+export type Term = string | Formula;
+
+/** Keys with their directions, the most significant first. */
+export type Order = readonly (readonly [Term, Direction])[];
+
+/**
+ * The types that `as` has declared. They say how JavaScript gets the values of these columns, where their SQL
+ * types leave that open.
+ */
+export type Forms = readonly Field<Declared>[];
+
 /** The values of parameters, by name. */
 export type Values = Readonly<Record<string, unknown>>;
 
 /** The kinds of join. */
-export type JoinKind = "inner" | "left" | "full" | "semi" | "anti";
+export type JoinKind = "inner" | "left" | "right" | "full" | "semi" | "anti" | "cross";
 
 /** The direction of a column in a sort. Nulls come last, unless it says otherwise. */
 export type Direction = `${"asc" | "desc"}${"" | " nulls first" | " nulls last"}`;
@@ -47,21 +59,55 @@ export type Operator =
     /** Whether it stands for a reader, whose files are checked apart. */
     readonly isFiles?: boolean;
     readonly isOrdered?: boolean;
+    readonly forms?: Forms | undefined;
   }
   | { readonly kind: "filter"; readonly condition: Formula }
   | { readonly kind: "select"; readonly columns: readonly Assignment[]; readonly keepsOthers: boolean }
   | { readonly kind: "derive"; readonly column: Column; readonly inputs: readonly Formula[] }
-  | { readonly kind: "aggregate"; readonly by: readonly string[]; readonly columns: readonly Assignment[] }
-  | { readonly kind: "distinct" }
-  | { readonly kind: "window"; readonly by: readonly string[]; readonly columns: readonly Assignment[] }
-  | { readonly kind: "join"; readonly on: readonly (readonly [string, string])[]; readonly how: JoinKind }
+  | { readonly kind: "rename"; readonly names: readonly (readonly [from: string, to: string])[] }
+  | { readonly kind: "drop"; readonly names: readonly string[] }
+  | { readonly kind: "as"; readonly fields: Forms }
   | {
-    readonly kind: "sort";
-    readonly order: readonly (readonly [string, Direction])[];
-    readonly limit?: number;
+    readonly kind: "aggregate";
+    readonly by: readonly Assignment[];
+    readonly columns: readonly Assignment[];
   }
-  | { readonly kind: "limit"; readonly count: number }
+  /** The halves of `pivot`. Each value gets a column for each suffix. */
+  | { readonly kind: "cells"; readonly by: readonly Assignment[]; readonly columns: readonly Assignment[] }
+  | {
+    readonly kind: "spread";
+    readonly values: readonly (string | number | bigint | boolean | null)[];
+    readonly suffixes: readonly string[];
+  }
+  | {
+    readonly kind: "unpivot";
+    readonly names: readonly string[];
+    /** Whether those are the columns that stay. */
+    readonly isExcept: boolean;
+    readonly into: { readonly name: string; readonly value: string };
+  }
+  | { readonly kind: "explode"; readonly name: string; readonly keepsEmpty: boolean }
+  | { readonly kind: "distinct" }
+  | { readonly kind: "distinctOn"; readonly by: readonly Term[]; readonly order: Order }
+  | { readonly kind: "window"; readonly by: readonly Term[]; readonly columns: readonly Assignment[] }
+  | {
+    readonly kind: "join";
+    readonly on: readonly (readonly [string, string])[];
+    readonly how: Exclude<JoinKind, "cross">;
+    readonly where?: Formula | undefined;
+    readonly suffix?: string | undefined;
+    /** For an as-of join: how the last pair of `on` is compared. */
+    readonly asof?: ">=" | "<=";
+  }
+  | { readonly kind: "sort"; readonly order: Order; readonly limit: number | undefined }
+  | { readonly kind: "limit" | "offset"; readonly count: number }
+  | {
+    readonly kind: "sample";
+    readonly size: { readonly fraction: number } | { readonly rows: number };
+    readonly seed: number;
+  }
   | { readonly kind: "concat" }
+  | { readonly kind: "intersect" | "except"; readonly all: boolean }
   /** `tables` has the folded name of each input, and then those of the Tables that it does not read. */
   | { readonly kind: "query"; readonly statement: Formula; readonly tables: readonly string[] };
 
@@ -111,6 +157,9 @@ export type Work =
   /** `key` is an expression whose bytes are in the order of the rows. */
   | { readonly kind: "sort"; readonly key: string; readonly clause: Clause; readonly hasLimit: boolean }
   | { readonly kind: "limit"; readonly clause: Clause; readonly count: number }
+  | { readonly kind: "offset"; readonly count: number }
+  /** Adds the column `NUMBER`. Within a partition, it follows the order of the rows, or else their values. */
+  | { readonly kind: "number"; readonly isByValues: boolean }
   | { readonly kind: "concat"; readonly clauses: readonly Clause[] };
 
 /** A use of a relation in a {@linkcode Block}. */
@@ -184,6 +233,8 @@ export type Step = Work & {
   readonly approximate: readonly string[];
   /** Whether the rows of its relation are sorted. */
   readonly isOrdered: boolean;
+  /** Only for the last step. */
+  readonly forms?: Forms;
   /** For `explain`. */
   readonly description: string;
 };
@@ -197,6 +248,8 @@ export interface Call {
   readonly id: number;
   readonly column: Column;
   readonly inputTypes: readonly string[];
+  /** The declared type of each input that is a column with one. */
+  readonly inputForms: readonly (Declared | undefined)[];
 }
 
 /** A function of `derive`. */
@@ -252,6 +305,8 @@ export interface Pass {
   readonly values: Values;
   readonly functions: readonly Derived[];
   readonly end: End;
+  /** For an end that gives rows to JavaScript. */
+  readonly forms: Forms;
   /** The folded names of the columns that are not compared after a recomputation. */
   readonly approximate: readonly string[];
 }

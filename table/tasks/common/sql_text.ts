@@ -19,6 +19,12 @@ export const NOW = `${RESERVED}now`;
 /** The column of an input of the kind `position`. */
 export const POSITION = `${RESERVED}position`;
 
+/** The column that the step `number` adds. */
+export const NUMBER = `${RESERVED}number`;
+
+/** In the cells of a pivot: the column of its key. Those after it have this name, a space and a number. */
+export const PIVOT_KEY = "pivot key";
+
 /** About what a value takes besides its text, and what an item of a list or map takes. */
 export const VALUE_BYTES = 8;
 

@@ -4,10 +4,12 @@ import { BadValue } from "../../../formats/common/columns.ts";
 import { parseExactJson, parseJson, rawJSON } from "../../../formats/common/json.ts";
 import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import { quoted } from "../../../formats/common/reader.ts";
+import { isTimeKind } from "../../../formats/common/times.ts";
 import { decimalText, exactNumber } from "../../../formats/parquet/parquet_decimals.ts";
 import { DAY } from "../../../formats/parquet/parquet_schema.ts";
 import { converterOf } from "../../../formats/parquet/parquet_values.ts";
 import { wrongArgument } from "../../../internal/errors.ts";
+import { columnOf } from "../common/sql_text.ts";
 import type { DuckDb, Type } from "./duckdb.ts";
 
 /** Converts a value of one column. */
@@ -15,9 +17,10 @@ export type Convert = (value: unknown) => unknown;
 
 /**
  * What values are for. As `"values"`, a time or decimal is refused if a `Date` or `number` would drop digits.
- * As `"text"`, for CSV and JSON, it keeps them all.
+ * As `"text"`, for CSV and JSON, it keeps them all. With a declared type, it is what a Bag reads as that
+ * type.
  */
-export type Form = "values" | "text";
+export type Form = "values" | "text" | Declared;
 
 /** The types whose values are the same in the binding. */
 const PLAIN =
@@ -53,7 +56,9 @@ function presentConverter(
   type: Type,
   form: Form,
 ): ((value: never) => unknown) | undefined {
-  const part = (type: Type, partForm = form) => toJavaScript(duckdb, column, type, partForm);
+  const declared = typeof form === "string" ? undefined : form;
+  const part = (type: Type, partForm: Form = declared ? "values" : form) =>
+    toJavaScript(duckdb, column, type, partForm);
   const refuse = (what: string, advice = "Cast it, for example to VARCHAR"): never => {
     throw wrongArgument(`The column ${quoted(column)} has ${what}. ${advice}`);
   };
@@ -62,14 +67,18 @@ function presentConverter(
   if (PLAIN.test(id)) return undefined;
   if (TIMES[id] !== undefined) {
     const [kind, count, unit] = TIMES[id];
-    const wanted = form === "text" ? "string" : kind === "time" ? "bigint" : "date";
+    const plain = form === "text" ? "string" : kind === "time" ? "bigint" : "date";
+    const wanted = declared && isTimeKind(declared.kind) ? declared.kind : plain;
     const convert = converterOf({ kind, unit }, { kind: wanted, isNullable: false } satisfies Declared);
     return (time: Record<string, unknown>) => {
       const value = time["isFinite"] === false ? undefined : convert(time[count]);
       if (value instanceof BadValue && value.isAmbiguous) {
         refuse(
           `the value ${time}, but a Date holds only milliseconds`,
-          "For all digits, cast it to VARCHAR, or use epoch_ns(). To round it, cast it to TIMESTAMP_MS",
+          `For all digits, declare it as "instant(${
+            unit === 1 ? "ns" : "us"
+          })" with as(), or cast it to VARCHAR. ` +
+            "To round it, cast it to TIMESTAMP_MS",
         );
       }
       if (value === undefined || value instanceof BadValue) {
@@ -80,10 +89,14 @@ function presentConverter(
   }
   switch (id) {
     case "DECIMAL":
+      if (declared?.kind === "decimal") {
+        return ({ value, scale }: { value: bigint; scale: number }) => decimalText(value, scale);
+      }
       return ({ value, scale }: { value: bigint; scale: number }) =>
         form === "text" ? rawJSON(decimalText(value, scale)) : exactNumber(value, scale) ?? refuse(
           `the value ${decimalText(value, scale)}, which would be rounded as a number`,
-          "For all digits, cast it to VARCHAR. To round it, cast it to DOUBLE",
+          `For all digits, declare it as "${`${type}`.toLowerCase()}" with as(), or cast it to VARCHAR. ` +
+            "To round it, cast it to DOUBLE",
         );
     case "UUID":
       return String;
@@ -100,11 +113,14 @@ function presentConverter(
       );
     case "LIST":
     case "ARRAY": {
-      const convert = part(type.valueType);
+      const convert = part(type.valueType, declared?.kind === "list" ? declared.item : undefined);
       return ({ items }: { items: unknown[] }) => items.map(convert);
     }
     case "STRUCT": {
-      const fields = type.entryNames.map((name, i) => ({ name, convert: part(type.entryTypes[i] as Type) }));
+      const forms = declared?.kind === "struct" ? declared.fields : [];
+      const fields = type.entryNames.map((name, i) => (
+        { name, convert: part(type.entryTypes[i] as Type, columnOf(forms, name)?.type) }
+      ));
       return ({ entries }: { entries: Record<string, unknown> }) =>
         Object.fromEntries(fields.map(({ name, convert }) => [name, convert(entries[name])]));
     }

@@ -78,10 +78,12 @@ function dispatch(input: Chunk, output: Vector): void {
 
 async function batched(
   session: Session,
-  { column: { name }, inputTypes, type, fn }: Derived,
+  { column: { name }, inputTypes, inputForms, type, fn }: Derived,
 ): Promise<Batched> {
   const { duckdb } = session;
-  const converters = (await session.typesOf(inputTypes)).map((type) => toJavaScript(duckdb, name, type));
+  const converters = (await session.typesOf(inputTypes)).map((type, i) =>
+    toJavaScript(duckdb, name, type, inputForms[i])
+  );
   const convertResult = toDuckDb(duckdb, name, type);
   const resultOf = (result: unknown): unknown => {
     try {

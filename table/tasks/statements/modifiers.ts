@@ -12,6 +12,8 @@ export interface Modifiers {
   readonly distinct: readonly string[] | undefined;
   readonly order: readonly (readonly [string, Direction])[];
   readonly limit: Modifier | undefined;
+  /** Whether `order` is only for `distinct`. */
+  readonly isUnsorted: boolean;
 }
 
 /** Up to this many first rows are kept by each partition, and merged by one task. More are shuffled. */
@@ -31,8 +33,9 @@ export async function planModifiers(catalog: Catalog, input: Draft, modifiers: M
   const offset = await countOf(catalog, limit?.offset) ?? 0;
   const end = offset + (await countOf(catalog, limit?.limit) ?? Infinity);
   let draft = distinct === undefined ? input : planDistinct(catalog, input, distinct, order);
-  const isMerged = order.length > 0 && end <= MERGED_ROWS_MAX;
-  if (order.length > 0) {
+  const isSorted = order.length > 0 && !modifiers.isUnsorted;
+  const isMerged = isSorted && end <= MERGED_ROWS_MAX;
+  if (isSorted) {
     const terms = order.map(([name, direction]) =>
       [columnOf(input.schema, name) as Column, direction] as const
     );
@@ -47,9 +50,8 @@ export async function planModifiers(catalog: Catalog, input: Draft, modifiers: M
     draft = catalog.after(draft, { work, name: "limit", description: String(end) });
   }
   if (offset === 0) return draft;
-  const work = { kind: "groups", keys: [], clause: `select * offset ${offset}` } as const;
-  const description = `${offset}${end === Infinity ? "; runs as one task, because it has no LIMIT" : ""}`;
-  return catalog.after(draft, { work, name: "offset", description });
+  const work = { kind: "offset", count: offset } as const;
+  return catalog.after(draft, { work, name: "offset", description: String(offset) });
 }
 
 /** Returns the step that keeps the first row in `order` of those that are equal in the columns `names`. */

@@ -107,6 +107,7 @@ async function planSelect(
       i,
     ) => [name, form.order[i]?.[1] ?? "asc"]),
     limit: form.limit,
+    isUnsorted: query.isUnsorted === true,
   });
   if (draft.schema.length === wanted.length) return draft;
   const kept = draft.schema.slice(0, wanted.length);

@@ -46,7 +46,7 @@ export function relationOf(catalog: Catalog, query: Query, schema: Schema): Rela
   return catalog.newRelation(
     schema,
     plan,
-    modifierOf(query, "ORDER") !== undefined || readsInOrder(catalog, query),
+    (modifierOf(query, "ORDER") !== undefined && !query.isUnsorted) || readsInOrder(catalog, query),
   );
 }
 

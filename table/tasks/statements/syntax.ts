@@ -92,6 +92,8 @@ export interface Cte {
 interface QueryBase {
   readonly modifiers: readonly Modifier[];
   readonly cte_map: { readonly map: readonly Cte[] };
+  /** The planner's own note that its `ORDER BY` only chooses the rows of `DISTINCT ON`. */
+  readonly isUnsorted?: boolean;
 }
 
 /** One `SELECT` with its clauses. */

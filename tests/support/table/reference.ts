@@ -49,7 +49,8 @@ export async function assertSameAs(
   const types = (await reference.rows(`describe ${query}`)).map((
     row,
   ) => [row["column_name"], row["column_type"]]);
-  assertEquals(Object.entries(await table.schema()), types, query);
+  // An object lists names such as "2026" first.
+  assertEquals(Object.entries(await table.schema()), Object.entries(Object.fromEntries(types)), query);
   assertSameRows(await table.toArray(), await reference.rows(query), { isOrdered, message: query });
 }
 
