@@ -1,11 +1,15 @@
 /** Has one thread or process sample itself for some time, and explains it if that fails. */
 
 import type { Clock } from "../../../internal/async/clock.ts";
+import { sum } from "../../../internal/sum.ts";
 import {
   type SampledTasks,
   SAMPLING_GRACE_SECONDS,
   SAMPLING_START_SECONDS,
 } from "../../../protocol/messages/monitoring/sampled_calls.ts";
+import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import { keySplit } from "../../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SamplerReport } from "../channel/messages.ts";
 import { SamplerCommand } from "../channel/slots.ts";
 
@@ -19,12 +23,17 @@ export interface SamplerHandle {
 
 /** What to sample. */
 export interface RunnerSampling {
-  /** Slot of the task whose end also ends the sampling; `NOBODY` for none. */
+  /** The task whose end also ends the sampling; null for none. */
+  readonly key: Key | null;
+  /** Its slot; `NOBODY` for none. */
   readonly slot: number;
   readonly seconds: number;
-  /** Names what the runner is doing, such as `task "load-1"`. */
-  readonly describe: () => string;
+  /** Returns the sampled tasks that are in progress. */
+  readonly running: () => readonly Key[];
 }
+
+/** Share of the time in percent, below which a runner's computing counts as none. */
+const WAITING_PERCENT = 2;
 
 const UNINTERRUPTED =
   "a synchronous call that Deno can't interrupt: one of a package, WebAssembly or native " +
@@ -33,12 +42,17 @@ const UNINTERRUPTED =
 /** Resolves to a runner's samples; at once, and to none, if `signal` is aborted. */
 export async function sampleRunner(
   handle: SamplerHandle,
-  { slot, seconds, describe }: RunnerSampling,
+  { key, slot, seconds, running }: RunnerSampling,
   clock: Pick<Clock, "timer">,
   signal: AbortSignal,
 ): Promise<SampledTasks> {
   const { promise, resolve } = Promise.withResolvers<SampledTasks>();
-  const giveUp = (why: string) => resolve({ calls: [], notes: [`Could not sample ${describe()}: ${why}`] });
+  const giveUp = (why: string) => {
+    const busy = key ?? running()[0];
+    const what = busy === undefined ? "a thread" : `task "${keyText(busy)}"`;
+    resolve({ calls: [], notes: [`Could not sample ${what}: ${why}`] });
+  };
+  const runningAtStart = running();
   let [hasStarted, isTimed] = [false, false];
   let cancelTimer = clock.timer(SAMPLING_START_SECONDS * 1000, startTiming);
   // The seconds count from the start of the profiler, which can take longer than they do on a busy machine.
@@ -57,7 +71,8 @@ export async function sampleRunner(
     if (report.op === "sampling") {
       hasStarted = true;
       startTiming();
-    } else if (hasStarted || report.sampled.notes.length > 0) resolve(report.sampled);
+    } else if (report.sampled.notes.length > 0) resolve(report.sampled);
+    else if (hasStarted) resolve(withWaiting(report.sampled, seconds, runningAtStart, running()));
     // Calls before the start are those of an earlier request, which has given up on them.
     else if (report.sampled.calls.length === 0) giveUp(`until it ended, it was in ${UNINTERRUPTED}`);
   };
@@ -70,4 +85,23 @@ export async function sampleRunner(
   handle.onSamplerReport = undefined;
   if (sampled.calls.length === 0) handle.commandSampler(SamplerCommand.stop);
   return sampled;
+}
+
+/**
+ * If a runner has hardly computed, notes which functions were in progress both `before` and `after`. Samples
+ * show only computing, so such tasks would otherwise seem not to run.
+ */
+function withWaiting(
+  { calls }: SampledTasks,
+  seconds: number,
+  before: readonly Key[],
+  after: readonly Key[],
+): SampledTasks {
+  const percent = 100 * sum(calls, ({ self }) => self) / (seconds * 1e6);
+  const namesOf = (keys: readonly Key[]) => new Set(keys.map((key) => keySplit(keyText(key))));
+  const waiting = percent < WAITING_PERCENT ? namesOf(before).intersection(namesOf(after)) : [];
+  const noteOf = (name: string) =>
+    `Tasks of "${name}" only waited, as for the network or a timer: they computed for under ` +
+    `${WAITING_PERCENT} % of the time`;
+  return { calls, notes: Array.from(waiting, noteOf) };
 }

@@ -227,11 +227,11 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
       return without("Another profile is being taken: try again when it is done");
     }
     const all = await Promise.all(chosen.map(([runner, handle]) => {
-      const describe = () => {
-        const busy = task ?? runner.tasks[Symbol.iterator]().find((one) => handle.isInProgress(one));
-        return busy === undefined ? "a thread" : `task "${keyText(busy.request.key)}"`;
-      };
-      return sampleRunner(handle, { slot: task?.slot ?? NOBODY, seconds, describe }, this.#clock, signal);
+      const running = () =>
+        (task === undefined ? [...runner.tasks] : [task])
+          .filter((one) => handle.isInProgress(one)).map(({ request }) => request.key);
+      const slot = task?.slot ?? NOBODY;
+      return sampleRunner(handle, { key, slot, seconds, running }, this.#clock, signal);
     }));
     return mergeSampled(all);
   }
