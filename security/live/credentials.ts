@@ -176,9 +176,13 @@ export class Credentials {
     for (const { issuer, nextUpdate } of context.trust.revocation.lists) {
       if (nextUpdate !== undefined) lists[nameText(issuer)] = daysLeft(nextUpdate, now);
     }
+    const issuers = context.issuerCertificates;
     return {
       certificate: detailsOf(context.certificate, now),
       ca: context.trust.cas.map((ca) => detailsOf(ca, now)),
+      ...issuers && {
+        issuers: { worker: detailsOf(issuers.worker, now), token: detailsOf(issuers.token, now) },
+      },
       peers: [...peers.values()],
       crl_days_left: lists,
       refused: { handshake, revoked, unauthorized, operation, ended, kept_out: keptOut },

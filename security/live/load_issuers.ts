@@ -8,7 +8,7 @@ import { keyBelongsTo, privateKeyOf } from "../material/keys.ts";
 import { certificatePem, certificatesOf, readPems } from "../material/pem.ts";
 import { ISSUER_FIELDS } from "../roles.ts";
 import type { Security } from "../security.ts";
-import type { Certificate } from "../x509/certificate.ts";
+import { type Certificate, parseCertificate } from "../x509/certificate.ts";
 import { isSignedBy } from "../x509/signatures.ts";
 
 const logger = getLogger("distributed.security");
@@ -21,6 +21,8 @@ export interface Issuers {
   readonly id: string;
   /** The root that signs the certificates of joined workers, with its key. */
   readonly worker: Pair;
+  /** The certificate of {@linkcode Issuers.worker}, parsed. */
+  readonly workerCertificate: Certificate;
   /** The cluster's CA, if the worker issuer in the settings is its intermediate, as 0.3 made them. */
   readonly formerCa: Certificate | undefined;
   /** The CA of tokens. The scheduler does not need its key. */
@@ -63,9 +65,11 @@ export async function loadIssuers(
     return undefined;
   }
   const { workerRoot } = await import("../issuer_roots.ts");
+  const root = await workerRoot({ cert: certificatePem(worker.certificate), key });
   return {
     id: worker.id,
-    worker: await workerRoot({ cert: certificatePem(worker.certificate), key }),
+    worker: root,
+    workerCertificate: parseCertificate(root.cert),
     formerCa: signer === worker.certificate ? undefined : signer,
     token: token.certificate,
   };

@@ -157,6 +157,12 @@ export class TlsContext implements TlsContextOptions {
     return this.#loaded.material.issuers !== undefined;
   }
 
+  /** The certificates of those issuers; undefined if there are none. */
+  get issuerCertificates(): { readonly worker: Certificate; readonly token: Certificate } | undefined {
+    const { issuers } = this.#loaded.material;
+    return issuers && { worker: issuers.workerCertificate, token: issuers.token };
+  }
+
   /** Number of successful calls of {@linkcode TlsContext.reload}. */
   get generation(): number {
     return this.#generation;
@@ -387,7 +393,7 @@ async function loadTrust(
   // Until the scheduler names the roots, a role from a worker issuer knows that one.
   const roots = issuers === undefined
     ? chain.slice(1).filter((one) => idIn(one, "worker-issuer") !== undefined && isSignedBy(one.raw, one))
-    : [parseCertificate(issuers.worker.cert)];
+    : [issuers.workerCertificate];
   return new PeerTrustPolicy(
     cas,
     new Revocation(lists, tlsRevoked),

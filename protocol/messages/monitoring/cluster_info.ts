@@ -171,7 +171,9 @@ export interface SecurityFacts {
   readonly certificate: CertificateFacts;
   /** Trusted CAs. */
   readonly ca: readonly CertificateFacts[];
-  /** The distinct certificates of the peers on open connections. */
+  /** The issuers of joined workers and of tokens; only on a scheduler that lets workers join. */
+  readonly issuers?: { readonly worker: CertificateFacts; readonly token: CertificateFacts };
+  /** The distinct certificates of the peers on open connections, without those of joined workers. */
   readonly peers: readonly CertificateFacts[];
   /** For each issuer of a certificate revocation list, the days until its next list is due. */
   readonly crl_days_left: Readonly<Record<string, number>>;
