@@ -15,6 +15,7 @@ import { basename, dirname } from "node:path/posix";
 import uplotLicense from "uplot/license" with { type: "text" };
 import uplotScript from "uplot/script" with { type: "text" };
 import uplotStyle from "uplot/style" with { type: "text" };
+import { flameGraphScript } from "./flame_graph_script.ts";
 import { checkoutFiles, root } from "./common/package.ts";
 import { printLine } from "./common/run.ts";
 
@@ -50,6 +51,7 @@ export async function staleModules(): Promise<Map<string, string | undefined>> {
     ...paths.filter(isEmbedded).map((path) => [path, read(path)] as const),
     [`${DASHBOARD}/uplot.css`, uplotStyle],
     [`${DASHBOARD}/uplot.js`, `/*!\n${uplotLicense.trim()}\n*/\n${uplotScript}`],
+    [`${DASHBOARD}/d3.js`, flameGraphScript()],
   ];
   const modules = new Map<string, string | undefined>();
   for (const [folder, own] of Map.groupBy(files, ([path]) => dirname(path))) {

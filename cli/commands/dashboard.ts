@@ -18,7 +18,8 @@ export const DASHBOARD: Subcommand = {
     const { DashboardProxy } = await import("../../comm/http/dashboard_proxy.ts");
     using search = searchOf(command);
     await (await search.reach()).close(); // fails with the same hints as the other commands
-    const proxy = await DashboardProxy.start(address, { commOptions, port, signal: search.signal });
+    const options = { commOptions, port, isProgram: false, signal: search.signal };
+    const proxy = await DashboardProxy.start(address, options);
     const credentials = new Credentials(commOptions.context); // reloads renewed certificates
     printText(`Dashboard: ${proxy.link}\n`);
     const { promise: finished, resolve } = Promise.withResolvers<void>();

@@ -36,6 +36,8 @@ export interface DashboardProxyOptions {
   readonly commOptions: CommOptions;
   /** Port on the loopback interface. Default: any free port. */
   readonly port?: number;
+  /** Whether a user's program serves the page, whose work ends with it. Default: true. */
+  readonly isProgram?: boolean;
   /** Aborts the start. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -58,7 +60,7 @@ export class DashboardProxy implements AsyncDisposable {
    * @throws {DistributedError} With code `NO_DASHBOARD`, if the scheduler can't send its dashboard.
    */
   static async start(scheduler: Address, options: DashboardProxyOptions): Promise<DashboardProxy> {
-    const { commOptions, port = 0, signal } = options;
+    const { commOptions, port = 0, isProgram = true, signal } = options;
     await checkSupport(scheduler, options);
     await using resources = new AsyncDisposableStack();
     // Connect only once per request, because the page retries, and should show at once that it is cut off.
@@ -68,7 +70,7 @@ export class DashboardProxy implements AsyncDisposable {
       return new Response(body, { status, headers: { "content-type": type } });
     };
     await get("/health", signal);
-    const ending = new PageEnding(get);
+    const ending = new PageEnding(get, isProgram);
     const listener = resources.use(
       await HttpListener.start({ ...proxyRoutes(get), "/ending": ending.route }, {
         guard: null,

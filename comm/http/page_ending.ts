@@ -26,11 +26,14 @@ export type Get = (target: string, signal: AbortSignal | undefined) => Promise<R
 /** Holds the streams of the open pages until the end. */
 export class PageEnding {
   readonly #get: Get;
+  readonly #isProgram: boolean;
   /** For each open stream: a function that sends the final state, and resolves when that is written. */
   readonly #streams = new Set<() => Promise<void>>();
 
-  constructor(get: Get) {
+  /** @param isProgram See {@linkcode FinalState.isProgram}. */
+  constructor(get: Get, isProgram: boolean) {
     this.#get = get;
+    this.#isProgram = isProgram;
   }
 
   /**
@@ -42,7 +45,7 @@ export class PageEnding {
     answer: ({ query }, signal) => {
       const [loaded, written] = [Promise.withResolvers<FinalState>(), Promise.withResolvers<void>()];
       const send = async () => {
-        loaded.resolve(await finalState(this.#get, query.getAll("keep")));
+        loaded.resolve({ ...await finalState(this.#get, query.getAll("keep")), isProgram: this.#isProgram });
         using deadline = stallDeadline(signal);
         await orAborted(written.promise, deadline.signal);
       };
@@ -71,7 +74,7 @@ function stallDeadline(signal?: AbortSignal): Deadline {
 }
 
 /** Loads `targets` and the pages of the latest jobs. What the scheduler does not send is left out. */
-async function finalState(get: Get, targets: readonly string[]): Promise<FinalState> {
+async function finalState(get: Get, targets: readonly string[]): Promise<Omit<FinalState, "isProgram">> {
   using deadline = stallDeadline();
   const replies = new Map<string, FinalReply>();
   const load = async (target: string): Promise<FinalReply> => {

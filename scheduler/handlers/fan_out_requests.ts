@@ -89,8 +89,9 @@ export class FanOutRequests {
     return this.#measurements.callStack(keys, signal);
   }
 
-  /** Returns the latest lines of a worker's log. */
+  /** Returns the latest lines of a worker's log; undefined if there is no such worker. */
   async workerLog(worker: Address, most: number, signal: AbortSignal): Promise<unknown> {
+    if (!this.#host.state.workers.has(worker)) return undefined;
     return (await this.#logs(most, [worker], false, signal))[worker];
   }
 

@@ -47,7 +47,8 @@ interface NumberedEvent {
 /** The latest snapshots, encoded as server-sent events. */
 export class DashboardSnapshots {
   readonly #source: SnapshotSource;
-  readonly #id: string;
+  /** Identifies this run of the scheduler. With a journal, the id alone survives a restart. */
+  readonly #run: string;
   /** The kept samples, oldest first, each with its time on the monotonic clock. */
   readonly #moments: (NumberedEvent & { readonly takenAt: number })[] = [];
   /** Total length of the events in `#moments`. */
@@ -64,7 +65,8 @@ export class DashboardSnapshots {
   /** Starts taking samples, until the scheduler closes. */
   constructor(source: SnapshotSource) {
     this.#source = source;
-    this.#id = source.identity(0).id;
+    const { id, started } = source.identity(0);
+    this.#run = `${id}@${started}`;
     this.#sampleUntilClosed().catch((error) => {
       if (!source.closing.aborted) throw error;
     });
@@ -75,8 +77,8 @@ export class DashboardSnapshots {
    * give out, such as the empty string, stands for the beginning.
    */
   async after(position: string, signal: AbortSignal): Promise<Updates> {
-    const [id, number] = position.split("/");
-    const last = id === this.#id && Number(number) <= this.#count ? Number(number) : 0;
+    const [run, number] = position.split("/");
+    const last = run === this.#run && Number(number) <= this.#count ? Number(number) : 0;
     if (last === this.#count) await orAborted(this.#sampled.promise, signal);
     const count = this.#count;
     const events = this.#moments.filter(({ number }) => number > last).map(({ event }) => event);
@@ -87,7 +89,7 @@ export class DashboardSnapshots {
     const isDue = this.#present?.number !== count && this.#source.clock.now() >= this.#nextPresent;
     if (isDue) this.#present = { number: count, event: this.#collectTables() };
     if (this.#present !== undefined && this.#present.number > last) events.push(await this.#present.event);
-    return { events: events.join(""), position: `${this.#id}/${count}` };
+    return { events: events.join(""), position: `${this.#run}/${count}` };
   }
 
   /** Takes a snapshot now, and returns all events: the state that a page keeps when its program ends. */
@@ -126,7 +128,7 @@ export class DashboardSnapshots {
 
   #keep(moment: unknown, takenAt: number): void {
     const number = ++this.#count;
-    const event = encodeEvent("moment", moment, `${this.#id}/${number}`);
+    const event = encodeEvent("moment", moment, `${this.#run}/${number}`);
     this.#moments.push({ number, event, takenAt });
     this.#characters += event.length;
     for (let [oldest] = this.#moments; oldest !== undefined; [oldest] = this.#moments) {

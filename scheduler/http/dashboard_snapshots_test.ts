@@ -38,12 +38,12 @@ function start({ moment = "", present = "" } = {}) {
 Deno.test("The dashboard takes one snapshot per second for all viewers", async () => {
   const { asked, pass, read } = start();
   const all = await Promise.all(Array.from({ length: 10 }, () => read("")));
-  assertEquals(all, all.map(() => ["S/1", "scheduler moment present"]));
-  const next = read("S/1");
+  assertEquals(all, all.map(() => ["S@0/1", "scheduler moment present"]));
+  const next = read("S@0/1");
   await pass(1);
-  assertEquals([await next, asked], [["S/2", "moment present"], { picture: 2, cluster_summary: 2 }]);
-  for (const foreign of ["T/1", "S/3", "S/x"]) {
-    assertEquals(await read(foreign), ["S/2", "scheduler moment moment present"]);
+  assertEquals([await next, asked], [["S@0/2", "moment present"], { picture: 2, cluster_summary: 2 }]);
+  for (const foreign of ["T@0/1", "S@9/1", "S@0/3", "S@0/x"]) {
+    assertEquals(await read(foreign), ["S@0/2", "scheduler moment moment present"]);
   }
 });
 
@@ -52,7 +52,7 @@ Deno.test("The dashboard keeps five minutes of samples without a viewer, up to a
     const { asked, pass, read } = start({ moment });
     await pass(400);
     assertEquals(asked.cluster_summary, 0);
-    assertEquals(await read(""), ["S/401", `scheduler ${"moment ".repeat(kept)}present`]);
+    assertEquals(await read(""), ["S@0/401", `scheduler ${"moment ".repeat(kept)}present`]);
   }
 });
 
@@ -62,9 +62,9 @@ Deno.test("The dashboard sends large tables less often, but at once to a new vie
   const seen = [];
   for (let second = 1; second < 6; second++) {
     await pass(1);
-    seen.push((await read(`S/${second}`))[1]);
+    seen.push((await read(`S@0/${second}`))[1]);
   }
   assertEquals(seen, ["moment", "moment", "moment present", "moment", "moment"]);
-  assertEquals(await read(""), ["S/6", `scheduler ${"moment ".repeat(6)}present`]);
+  assertEquals(await read(""), ["S@0/6", `scheduler ${"moment ".repeat(6)}present`]);
   assertEquals(asked.cluster_summary, 2);
 });

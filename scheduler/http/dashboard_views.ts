@@ -1,5 +1,6 @@
 /** The JSON routes from which the dashboard's views load their data (`page/router.js`). */
 
+import { stripVTControlCharacters } from "node:util";
 import {
   type Answer,
   json,
@@ -18,8 +19,10 @@ import type {
 } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   JobPage,
+  JobWorkers,
   LogPage,
   OutputPage,
+  ProfilePage,
   TaskSearch,
   TopicPage,
 } from "../../protocol/messages/monitoring/dashboard_data.ts";
@@ -41,6 +44,7 @@ import { callerOf, jobRefusal } from "../streams/authorization.ts";
 import { errorReader } from "./error_reader.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import { schedulerLog } from "./scheduler_log.ts";
+import { WorkerLogs } from "./worker_logs.ts";
 import { SCHEDULER_ROUTES } from "../../protocol/messages/requests/http_routes.ts";
 
 /** Milliseconds for which the task graph is cached. It is costly to build, with thousands of tasks. */
@@ -83,6 +87,7 @@ export function viewRoutes(scheduler: ViewSource): Routes {
   const graph = ttlCached(scheduler.clock, GRAPH_MS, async (signal) => {
     return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
   });
+  const workerLogs = new WorkerLogs((worker, signal) => scheduler.workerLog(worker, LINES, signal));
   const ask = (request: (asked: Asked) => ExtensionRequest) =>
     asJson((asked) => scheduler.request(request(asked), asked.signal));
   return routesOf(SCHEDULER_ROUTES, {
@@ -106,9 +111,8 @@ export function viewRoutes(scheduler: ViewSource): Routes {
     "/dashboard/input.json": asJson(({ get, tls, signal }) =>
       scheduler.explainFailure(get("key") as Key, tls, signal)
     ),
-    "/dashboard/profile.json": ({ query }, signal) =>
-      profile(scheduler, Number(query.get("seconds")), signal),
-    "/dashboard/log.json": asJson((asked) => logPage(scheduler, asked)),
+    "/dashboard/profile.json": asJson((asked) => profilePage(scheduler, asked)),
+    "/dashboard/log.json": asJson((asked) => logPage(workerLogs, asked)),
     "/dashboard/topics.json": asJson((asked) => topicPage(scheduler, asked)),
     "/dashboard/links.json": asJson(() => {
       return { security: scheduler.identity(0).security ?? null, links: scheduler.links() };
@@ -176,22 +180,40 @@ async function outputPage(
     lines = lines.concat(reply.lines);
   }
   return {
-    lines: lines.map((line) => ({ ...line, source: line.key === null ? "" : keyText(line.key) })),
+    lines: lines.map((line) => {
+      return { ...line, text: asInTerminal(line.text), source: line.key === null ? "" : keyText(line.key) };
+    }),
     total: part.next,
   };
 }
 
-async function profile(scheduler: ViewSource, seconds: number, signal: AbortSignal): Promise<Response> {
+/** Removes escape sequences. Of a line that `\r` rewrites, such as a progress bar, keeps the last version. */
+function asInTerminal(output: string): string {
+  const lines = stripVTControlCharacters(output).split("\n");
+  return lines.map((line) => line.split("\r").findLast((version) => version.trim() !== "") ?? "").join("\n");
+}
+
+/** Samples the workers of a job, the thread of a task, or else all workers. */
+async function profilePage(scheduler: ViewSource, { get, signal }: Asked): Promise<ProfilePage | Response> {
+  const job = get("job");
+  const own = job === "" ? null : await scheduler.request({ op: "job_workers", job }, signal) as JobWorkers;
+  if (own?.addresses.length === 0) return text(400, "No task of the job is running");
   try {
-    const request = PROFILE_TASKS.request({ op: "profile_tasks", seconds });
+    const request = PROFILE_TASKS.request({
+      op: "profile_tasks",
+      seconds: Number(get("seconds")),
+      key: get("key") || null,
+      workers: own?.addresses ?? null,
+    });
     const { calls, notes } = await scheduler.profileTasks(request, signal);
-    return json({ profile: cpuProfileOf(calls), notes });
+    const shared = own?.areShared ? ["The profile includes tasks of other jobs, on the same workers"] : [];
+    return { profile: cpuProfileOf(calls), notes: [...shared, ...notes] };
   } catch (error) {
     return text(400, messageOf(error)); // such as that no task is running: not a failure to log
   }
 }
 
-async function logPage(scheduler: ViewSource, { get, may, signal }: Asked): Promise<LogPage> {
+async function logPage(workerLogs: WorkerLogs, { get, may, signal }: Asked): Promise<LogPage> {
   const worker = get("worker") as Address;
   if (worker === "") {
     const isQuiet = !isLogged("distributed.scheduler", "info");
@@ -200,13 +222,7 @@ async function logPage(scheduler: ViewSource, { get, may, signal }: Asked): Prom
   if (!may(SCHEDULER_OPERATIONS.worker_logs)) {
     return { lines: [], remark: 'The scheduler has "worker_logs" in its blocked-handlers' };
   }
-  try {
-    const lines = await scheduler.workerLog(worker, LINES, signal);
-    if (Array.isArray(lines)) return { lines, remark: "" };
-    return { lines: [], remark: "The worker is not in the cluster. Its log is only on its own stderr" };
-  } catch (error) {
-    return { lines: [], remark: `The worker did not send its log: ${messageOf(error)}` };
-  }
+  return await workerLogs.read(worker, signal);
 }
 
 async function topicPage(scheduler: ViewSource, { get, signal }: Asked): Promise<TopicPage> {

@@ -117,11 +117,11 @@ Deno.test("The dashboard shows the scheduler's state", async (t) => {
   });
   await t.step("task list, and the error of a failed task", async () => {
     await openTab(page, "Tasks");
-    await page.locator("#tasks-view").getByLabel("State").selectOption("erred");
+    await page.locator("#tasks-view").getByLabel("State").selectOption("failed");
     await shows(page, column("List of tasks", 5), ["RangeError: No room for 7"]);
     await shows(page, column("List of tasks", 1), [refused.key]);
     await page.getByRole("link", { name: refused.key }).click();
-    await shows(page, "#task-view .answer", ["erred: it failed"]);
+    await shows(page, "#task-view .answer", ["failed: it failed"]);
     await shows(page, "#task-view pre", [/RangeError: No room for 7/, /7/]);
     await page.goto(`${url}#task/${encodeURIComponent(sum.key)}`);
     await page.getByRole("heading", { name: "Dependencies (8)" }).waitFor();
@@ -154,7 +154,7 @@ Deno.test("The dashboard shows the scheduler's state", async (t) => {
         { place: "jobs", texts: [column("List of jobs", 3), ["9 of 10 done, 1 failed"]], charts: [] },
         { place: "workers", texts: [column("List of workers", 1), ["alice", "bob"]], charts: [] },
         { place: "graph", texts: ["#graph-view h2", ["Graph"]], charts: ["#graph-view canvas"] },
-        { place: `task/${refused.key}`, texts: ["#task-view .answer", ["erred: it failed"]], charts: [] },
+        { place: `task/${refused.key}`, texts: ["#task-view .answer", ["failed: it failed"]], charts: [] },
       ] as const;
       for (const [colorScheme, width] of [["dark", 1280], ["light", 390], ["light", 1280]] as const) {
         await page.emulateMedia({ colorScheme });
@@ -203,7 +203,7 @@ Deno.test("The dashboard of a local cluster opens without a certificate, and sho
   await shows(page, "#task-view pre", [/RangeError: No room/]);
 });
 
-Deno.test("The dashboard fits a phone: nothing is cut off, and no list scrolls inside the page", async () => {
+Deno.test("The dashboard fits a phone: nothing is cut off or too small to touch, and no list scrolls inside the page", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const { scheduler: { address }, url } = stack.use(await startScheduler(security));
@@ -232,6 +232,10 @@ Deno.test("The dashboard fits a phone: nothing is cut off, and no list scrolls i
       all.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.outerHTML.slice(0, 100))
     );
     assertEquals([name, cut], [name, []]);
+    const low = await page.locator(":is(a, button, input, select):visible").evaluateAll((all) =>
+      all.filter((one) => one.getBoundingClientRect().height < 24).map((one) => one.outerHTML.slice(0, 100))
+    );
+    assertEquals([name, low], [name, []], "touch targets below 24 px");
   };
   await page.evaluate("document.body.style.letterSpacing = '1px'"); // as with a wide font
   for (const name of TABS) {
@@ -239,13 +243,16 @@ Deno.test("The dashboard fits a phone: nothing is cut off, and no list scrolls i
     await page.locator(`nav [aria-current]`, { hasText: name }).waitFor();
     await checkWidths(name);
   }
+  await page.goto(`${url}#task/${futures[0]?.key}`);
+  await page.getByRole("heading", { name: "History" }).waitFor();
+  await checkWidths("task");
   await openTab(page, "Jobs");
   await page.locator(`${column("List of jobs", 1)} a`).click();
   await page.getByRole("heading", { name: "Slowest runs" }).waitFor();
   await checkWidths("job");
 });
 
-Deno.test("The dashboard reconnects after a scheduler restart", async () => {
+Deno.test("The dashboard reconnects after a scheduler restart, and says since when it knows", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const first = await startScheduler(security);
@@ -260,6 +267,17 @@ Deno.test("The dashboard reconnects after a scheduler restart", async () => {
   await shows(page, "#status", ["Live"]);
   await openTab(page, "Workers");
   await shows(page, column("List of workers", 1), ["carol"]);
+  const started = await page.evaluate(
+    `new Date(${scheduler.identity().started * 1000}).toLocaleTimeString("en-GB")`,
+  );
+  const since = (text: string) => new RegExp(`^${text} since the scheduler started at .*${started}`);
+  await shows(page, "#workers-view .note", [since("No worker has left")]);
+  await openTab(page, "Connections");
+  await shows(page, "#links-view .note", [since("Refused")]);
+  await openTab(page, "Jobs");
+  await shows(page, "#jobs-view .pager", [since("0 jobs")]);
+  await openTab(page, "Overview");
+  await shows(page, "#progress .note", [since("No job")]);
 });
 
 Deno.test("The dashboard shows no task information before the scheduler's first update", async () => {
@@ -332,7 +350,7 @@ Deno.test("The dashboard's other views update without opening the overview or th
   await shows(page, "#tasks-view .pager", ["0 tasks"]);
   const future = client.with({ resources: { GPU: 1 } }).submit(() => 1);
   await t.step("tasks that can't run", async () => {
-    await shows(page, "#warnings li", [`1 task can't run: no worker has the resources {"GPU":1}`]);
+    await shows(page, "#warnings li", [/^1 task can't run: no worker has the resources {"GPU":1}\. Job: \S/]);
   });
   await t.step("the list of tasks", async () => {
     await shows(page, column("List of tasks", 1), [future.key]);

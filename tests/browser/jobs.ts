@@ -9,16 +9,7 @@ import { call } from "../../comm/rpc/send_recv.ts";
 import { Client, fireAndForget, type Security, Worker } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { query } from "../../table.ts";
-import {
-  abandoningClient,
-  browser,
-  column,
-  openEmpty,
-  openTab,
-  setHidden,
-  shows,
-  unaccessible,
-} from "./page_checks.ts";
+import { browser, column, openEmpty, openTab, setHidden, shows, unaccessible } from "./page_checks.ts";
 import { Witness } from "./witness.ts";
 
 /** Text that would change the page if it were taken for HTML. */
@@ -107,13 +98,13 @@ Deno.test("The dashboard counts what the tasks of jobs really did", async (t) =>
     await shows(page, "#task-view pre", [/Bad row 139/, /139.*onerror/s]);
     const taskUrl = page.url();
     await client.close();
-    await shows(page, "#task-view .answer", [/^erred: it was released/]);
+    await shows(page, "#task-view .answer", [/^failed: it was released/]);
     await page.goto(`${url}#overview`);
     await shows(page, "#progress li b", [`${done} of 300`, "0 of 1"]);
     await page.locator("#slowest li small", { hasText: "failed on alice" }).first().waitFor();
     await page.locator("#progress li").getByRole("link", { name: `${bad.length} failed` }).click();
     assertEquals(await sorted("#failures-view pre"), errors);
-    await page.goto(`${url}#tasks?state=erred`);
+    await page.goto(`${url}#tasks?state=failed`);
     assertEquals(await sorted(column("List of tasks", 5)), errors);
     await page.goto(taskUrl);
     await page.reload();
@@ -277,29 +268,4 @@ Deno.test("The dashboard shows the final state of a local program, also in a hid
   }
   await openTab(page, "Graph");
   await shows(page, "#graph-view .content", [/^The program has ended, and this view was not kept/]);
-});
-
-Deno.test("The dashboard's button saves a profile of the running tasks, or says why it can't", async () => {
-  await using stack = new AsyncDisposableStack();
-  const { page, address, security } = await openEmpty(stack);
-  const button = page.getByRole("button", { name: "Profile" });
-  await button.evaluate((element) => element.setAttribute("value", "0.5"));
-  await button.click();
-  await shows(page, "#profile-outcome", [/^No profile: .*(running|worker)/]);
-
-  stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));
-  const client = await abandoningClient(stack, address, security);
-  const crunch = async () => {
-    for (let i = 0; i < 3000; i++) {
-      for (const end = performance.now() + 10; performance.now() < end;);
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-  };
-  const future = client.submit(crunch);
-  await shows(page, "#progress li small", ["1 running"]);
-  const [download] = await Promise.all([page.waitForEvent("download"), button.click()]);
-  assertMatch(download.suggestedFilename(), /^dask-.*\.cpuprofile$/);
-  const { nodes, samples } = JSON.parse(await Deno.readTextFile(await download.path()));
-  assert(samples.length > 0 && JSON.stringify(nodes).includes('"crunch"'));
-  await future.cancel();
 });

@@ -1,11 +1,10 @@
 /** Every view of the dashboard updates or says that it is stale, and keeps its state in the URL. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { loadCommOptions } from "../../comm/core/options_from_config.ts";
-import { DashboardProxy } from "../../comm/http/dashboard_proxy.ts";
 import { Client, Security, Worker } from "../../mod.ts";
-import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
+import { launchWorker } from "../support/clusters/role_processes.ts";
+import { startRole } from "../support/processes.ts";
 import {
   abandoningClient,
   browser,
@@ -17,25 +16,49 @@ import {
   PATIENCE,
   shows,
   startScheduler,
+  TABS,
 } from "./page_checks.ts";
 
 Deno.test("The dashboard follows processes that are killed, frozen and restarted", async (t) => {
   await using cluster = await ProcessCluster.start(2);
-  const { client, certificates: { security } } = cluster;
-  const commOptions = await loadCommOptions(security, "client");
-  await using proxy = await DashboardProxy.start(cluster.address as Address, { commOptions });
+  const { client, certificates } = cluster;
+  await using command = startRole("client.ts", [
+    "dashboard",
+    cluster.address,
+    ...certificates.flags("client"),
+  ]);
+  const [, link = ""] = await command.line(/^Dashboard: (http:\S+)$/m, { stream: "stdout" });
   const good = client.with({ key: "good", workers: ["w0"] }).submit(() => 1);
   const bad = client.with({ key: "bad", workers: ["w1"] }).submit(() => Promise.reject(new Error("No")));
   await Promise.all([good.result(), assertRejects(() => bad.result())]);
-  const { page } = await browser.open(`${proxy.link}#tasks?text=good`, undefined);
+  const { page } = await browser.open(`${link}#tasks?text=good`, undefined);
   const log = await page.context().newPage();
-  await log.goto(`${proxy.link}#log`);
+  await log.goto(`${link}#log`);
+
+  await t.step("a worker freezes", async () => {
+    await log.goto(`${link}#workers`);
+    await shows(log, column("List of workers", 2), ["running", "running"]);
+    cluster.workers[1]?.kill("SIGSTOP");
+    try {
+      await shows(log, column("List of workers", 2), ["running", "silent"]);
+    } finally {
+      cluster.workers[1]?.kill("SIGCONT");
+    }
+    await shows(log, column("List of workers", 2), ["running", "running"]);
+  });
 
   await t.step("a worker is killed", async () => {
     await shows(page, column("List of tasks", 4), ["w0"]);
-    await log.getByText("Register worker").first().waitFor();
+    await openTab(log, "Log");
+    await log.locator("#log-view select").selectOption({ label: "w0" });
+    await log.getByText("Registered to:").waitFor({ timeout: PATIENCE });
     cluster.workers[0]?.kill("SIGKILL");
     await shows(page, column("List of tasks", 4), [""]);
+    await shows(log, "#log-view .note", [/^The worker is not in the cluster\. These are the lines/]);
+    await log.reload();
+    await log.getByText("Registered to:").waitFor({ timeout: PATIENCE });
+    await shows(log, "#log-view option:checked", ["w0 (left)"]);
+    await openTab(log, "Log");
     await log.getByText(/WARNING - Remove worker .* name: w0 \(its connection broke/).waitFor({
       timeout: PATIENCE,
     });
@@ -48,7 +71,7 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
       /^died: its connection broke/,
     ]);
     client.submit(() => 2);
-    await shows(page, "#warnings li", ["1 task can't run: there is no worker", /^w0 died/]);
+    await shows(page, "#warnings li", [/^1 task can't run: there is no worker\. Job/, /^w0 died/]);
     // The scheduler's stderr has all warnings, from whichever logger.
     const warnings = cluster.scheduler.stderr.split("\n").filter((line) => line.includes(" - WARNING - "));
     assert(warnings.some((line) => line.includes("distributed.security") && line.includes("expires in")));
@@ -56,12 +79,46 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
     await log.close();
   });
 
+  await t.step("the only worker has no room for more results", async () => {
+    const { folder, security } = certificates;
+    await Deno.writeTextFile(`${folder}/full.yaml`, "distributed: {worker: {memory: {max-spill: 50MiB}}}\n");
+    const flags = [
+      "--memory-limit",
+      "500MiB",
+      "--config",
+      `${folder}/full.yaml`,
+      "--local-directory",
+      folder,
+    ];
+    await using _worker = launchWorker(cluster.address, certificates, flags, [`--allow-write=${folder}`]);
+    await using stack = new AsyncDisposableStack();
+    const other = stack.adopt(
+      await Client.connect(cluster.address, { security, name: "frames" }),
+      (client) => client.close({ cancel: true }),
+    );
+    const render = (_: number) => {
+      const noise = new Uint8Array(20 * 2 ** 20); // which spilling can't compress
+      for (let at = 0; at < noise.length; at += 65_536) {
+        crypto.getRandomValues(noise.subarray(at, at + 65_536));
+      }
+      return noise;
+    };
+    const frames = other.map(render, Array(30).keys());
+    const banner = /^\d+ tasks can't run: its workers are paused because their memory is nearly full\. Job/;
+    await page.locator("#warnings li", { hasText: banner }).getByRole("link", { name: "frames" })
+      .click({ timeout: PATIENCE });
+    await shows(page, "#job-view section:first-child h2", ["frames"]);
+    await openTab(page, "Overview");
+    await shows(page, "#figures section:nth-child(1) :is(strong, span)", ["–", "not known yet"]);
+    assert(frames.some(({ status }) => status === "pending"));
+  });
+
   await t.step("the scheduler freezes", async () => {
-    await page.goto(`${proxy.link}#task/bad`);
-    await shows(page, "#task-view .answer", ["erred: it failed"]);
+    await page.goto(`${link}#task/bad`);
+    await shows(page, "#task-view .answer", ["failed: it failed"]);
     cluster.scheduler.kill("SIGSTOP");
     try {
-      await page.goto(`${proxy.link}#task/good`);
+      await page.goto(`${link}#task/good`);
       await shows(page, "#task-view .content", [/^Loading …$|^Can't load/]);
       await shows(page, "#status", [/^No answer since \d\d:/]);
       await shows(page, "#notice", [/frozen.*out of date/]);
@@ -81,12 +138,20 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
     await shows(page, "#tasks-view .content", [/^Can't load this view/]);
     await shows(page, "#notice", [/^The scheduler can't be reached/]);
     const reloaded = await page.context().newPage();
-    await reloaded.goto(`${proxy.link}#jobs`);
+    await reloaded.goto(`${link}#jobs`);
     assertMatch(await reloaded.locator("body").innerText(), /^Waiting for the scheduler/);
     cluster.launchScheduler();
     await shows(page, "#tasks-view .pager", ["0 tasks"]);
     await shows(page, "#status", ["Live"]);
     await reloaded.locator("#jobs-view .pager").waitFor({ timeout: PATIENCE });
+  });
+
+  await t.step("the command gets Ctrl-C", async () => {
+    command.kill("SIGINT");
+    await shows(page, "#status", ["Dashboard stopped"]);
+    await shows(page, "#notice", [/^"dask dashboard" was stopped at \d\d:.*, which ends no job/]);
+    await openTab(page, "Graph");
+    await shows(page, "#graph-view .content", [/^The dashboard was stopped, and this view was not kept/]);
   });
 });
 
@@ -113,13 +178,34 @@ Deno.test("The dashboard keeps each view's state in the URL, and has pages for l
     await page.reload();
     await shows(page, "#tasks-view .pager > *", ["201–250 of 250 tasks", "Previous"]);
   });
+  await t.step("Back and Forward restore the place, and each view has its own title", async () => {
+    const titled = (title: string) =>
+      page.waitForFunction(`document.title === ${JSON.stringify(`${title} · Dask ${address}`)}`);
+    await page.goto(`${url}#tasks`);
+    const row = page.getByRole("link", { name: "Lima80.jpg" });
+    await row.scrollIntoViewIfNeeded();
+    const place = await page.evaluate("scrollY") as number;
+    assert(place > 1000);
+    await row.click();
+    await titled("Lima80.jpg · Task");
+    await page.goBack();
+    await row.waitFor();
+    assertEquals(await page.evaluate("scrollY"), place);
+    await page.goForward();
+    await page.getByRole("heading", { name: "History" }).waitFor();
+    assertEquals(await page.evaluate("scrollY"), 0);
+    for (const name of TABS) {
+      await openTab(page, name);
+      await titled(name);
+    }
+  });
   await t.step("the filter and order of workers", async () => {
     await openTab(page, "Workers");
-    await page.getByLabel("Name or address").pressSequentially("BOB");
+    await page.getByLabel("Name, address or id").pressSequentially("BOB");
     await page.getByRole("link", { name: "Name" }).click();
     await page.reload();
     await shows(page, column("List of workers", 1), ["bobby", "bob"]);
-    assertEquals(await page.getByLabel("Name or address").inputValue(), "BOB");
+    assertEquals(await page.getByLabel("Name, address or id").inputValue(), "BOB");
   });
   await t.step("a search keeps the filter for a worker", async () => {
     await page.getByRole("link", { name: "bobby" }).click();
@@ -173,7 +259,7 @@ Deno.test("The dashboard's graph shows pending tasks and functions, and works wi
   })()`);
   assertEquals(colouredTenths, 10, "the nodes have their function's blue from the top to the bottom");
   for (const key of ["ArrowDown", "ArrowRight"]) await page.locator("#graph-view canvas").press(key);
-  await shows(page, "#graph-caption", [`${sum.key} (total): waiting`]);
+  await shows(page, "#graph-caption", [`${sum.key} (total): pending`]);
   await page.keyboard.press("Enter");
   await page.getByRole("link", { name: "All 700" }).click();
   await shows(page, "#tasks-view .pager span", ["1–100 of 700 tasks"]);
@@ -191,7 +277,7 @@ Deno.test("The dashboard lists who was refused, when and why", async () => {
     await startScheduler({ ...own, authorization: { rules } }),
   );
   const { page } = await browser.open(`${url}#links`, pairOf(own));
-  await page.getByText("No peer was refused").waitFor({ timeout: PATIENCE });
+  await page.getByText(/^Refused since .*: none$/).waitFor({ timeout: PATIENCE });
 
   const { tlsWorkerCert: cert = "", tlsWorkerKey: key = "" } = own;
   const [foreignCert, foreignKey] = pairOf(await Security.temporary());

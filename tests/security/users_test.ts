@@ -237,5 +237,5 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
   await Promise.all([ann.close(), bob.close()]);
   // Only the job's record has the error now.
   assert((await ask("admin", OPERATIONS.explain_failure, { key: "bad" })) === null);
-  await check(views(["/dashboard/error.json?key=bad", "/dashboard/tasks.json?state=erred"]));
+  await check(views(["/dashboard/error.json?key=bad", "/dashboard/tasks.json?state=failed"]));
 });

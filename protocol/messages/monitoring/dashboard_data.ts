@@ -12,6 +12,7 @@
 import type { Key } from "../types/field_validators.ts";
 import type { TaskExplanation, WaitingFacts } from "./cluster_info.ts";
 import type { FunctionTotals, JobFailure, JobId, JobLine, JobRecord, JobRun, JobSummary } from "./jobs.ts";
+import type { CpuProfile } from "./sampled_calls.ts";
 
 /** A list of rows, stored as one array per field. All arrays have the same length. */
 export type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
@@ -24,10 +25,12 @@ export interface ShownWorker {
   readonly address: string;
   /** Id of the worker's process; 0 if it is not known. */
   readonly pid: number;
-  /** Status, such as `"running"`. */
+  /** Status, such as `"running"`; `"silent"` while its heartbeats are overdue. */
   readonly status: string;
   /** Whether the worker accepts no connections, and is reached through the scheduler. */
   readonly isRelayed: boolean;
+  /** How the worker joined by token; null if it did not. */
+  readonly joined: JoinedWorker | null;
   /** Number of tasks that the worker can run at once. */
   readonly threads: number;
   /** Number of tasks assigned to the worker. */
@@ -58,6 +61,22 @@ export interface ShownWorker {
   readonly returned: number;
   /** Seconds since the worker's last message. */
   readonly silence: number;
+}
+
+/** The identity of a worker that has joined by token. None of it is secret. */
+export interface JoinedWorker {
+  /** Id of the worker, which its certificate has as its name. */
+  readonly id: string;
+  /** Id of its token. */
+  readonly token: string;
+  /** When its latest certificate expires, in seconds since the epoch. */
+  readonly expiry: number;
+}
+
+/** Work that waits for one reason, because no worker can run it. */
+export interface ShownStall extends WaitingFacts {
+  /** The first few jobs that wait for it. */
+  readonly jobs: readonly Pick<JobSummary, "id" | "name">[];
 }
 
 /** The tasks of one function in one job. */
@@ -132,7 +151,7 @@ export interface TimeLeft {
 
 /** The statistics of {@linkcode ShownWorker}, summed over all workers. */
 export type ShownTotals =
-  & Omit<ShownWorker, "name" | "address" | "pid" | "status" | "isRelayed" | "silence" | "running">
+  & Omit<ShownWorker, "name" | "address" | "pid" | "status" | "isRelayed" | "joined" | "silence" | "running">
   & {
     /** Number of workers. */
     readonly workers: number;
@@ -160,6 +179,8 @@ export interface Moment {
 export interface Present {
   /** Time of the snapshot, in seconds since the epoch. */
   readonly time: number;
+  /** Whether the scheduler has a journal, and so knows jobs from before its start. */
+  readonly hasJournal: boolean;
   /** Number of tasks that are running. */
   readonly running: number;
   /** The runs that workers have reported as started, and that have not ended. */
@@ -171,7 +192,7 @@ export interface Present {
   /** Number of known tasks. */
   readonly tasks: number;
   /** Work that waits because no worker can run it. */
-  readonly waiting: readonly WaitingFacts[];
+  readonly waiting: readonly ShownStall[];
   /** The first few running jobs, and the one that ended last unless another has started since. */
   readonly jobs: readonly JobSummary[];
   /** Number of the functions of those jobs. */
@@ -222,11 +243,14 @@ export interface TaskGraph {
   readonly edges: readonly (readonly [number, number])[];
 }
 
+/** The state of a task, in the words of a job's counts. A `running` task counts as pending there. */
+export type TaskStatus = "pending" | "running" | "done" | "failed" | "skipped" | "cancelled";
+
 /** Which tasks to list. An empty text matches any task. */
 export interface TaskSearch {
   /** Part of the key or of the function's name, in upper or lower case. */
   readonly text: string;
-  /** State of the task. */
+  /** A {@linkcode TaskStatus}, or the scheduler's own name of a state, such as `"queued"`. */
   readonly state: string;
   /** Id of a job that counts the task. */
   readonly job: string;
@@ -251,6 +275,8 @@ export interface ListedTask extends WithKeyText {
   /** Name of its function. */
   readonly function: string;
   /** State of the task. */
+  readonly status: TaskStatus;
+  /** The scheduler's own name of its state, which says why it is pending. */
   readonly state: string;
   /** Name of a worker that runs the task, holds its result, or on which it failed; else empty. */
   readonly worker: string;
@@ -298,6 +324,22 @@ export interface LogPage {
   readonly remark: string;
 }
 
+/** The workers that run the tasks of a job. */
+export interface JobWorkers {
+  /** Their addresses. */
+  readonly addresses: readonly string[];
+  /** Whether they also run tasks of other jobs. */
+  readonly areShared: boolean;
+}
+
+/** The samples of the running tasks. */
+export interface ProfilePage {
+  /** The samples, in the format of a `.cpuprofile` file. */
+  readonly profile: CpuProfile;
+  /** What they lack or include, as sentences. */
+  readonly notes: readonly string[];
+}
+
 /** The names of all topics, and the events of one. */
 export interface TopicPage {
   /** The topics, except those with the output of tasks. */
@@ -310,8 +352,10 @@ export interface TopicPage {
 export interface TaskPage {
   /** The task's key in display form. */
   readonly text: string;
-  /** Display form of the keys in `explanation.blockers`: the tasks that this task ultimately waits for. */
-  readonly blockerTexts: readonly string[];
+  /** State of the task; null if it is forgotten, and no job's record lists it. */
+  readonly status: TaskStatus | null;
+  /** The tasks that this task ultimately waits for, and why they wait. */
+  readonly blockers: readonly (readonly [...NamedTask, reason: string])[];
   /** Why the task is in its state. Workers are shown with their names too. */
   readonly explanation: TaskExplanation;
   /** The running jobs that count the task, or else the job whose record lists it. */
@@ -334,10 +378,13 @@ export interface TaskPage {
   readonly story: readonly (readonly [number, string, string, string])[];
 }
 
+/** A task that another task's page lists. */
+export type NamedTask = readonly [key: Key, keyText: string, status: TaskStatus];
+
 /** A truncated list of a task's dependencies or dependents. */
 export interface RelatedTasks {
   /** Total number of tasks. */
   readonly count: number;
-  /** The first tasks: key, key in display form, and state. */
-  readonly first: readonly (readonly [Key, string, string])[];
+  /** The first tasks. */
+  readonly first: readonly NamedTask[];
 }

@@ -4,9 +4,11 @@
 export interface FinalState {
   /** Seconds since the epoch. */
   readonly time: number;
+  /** Whether a user's program served the page. Otherwise `dask dashboard` did, whose end affects no job. */
+  readonly isProgram: boolean;
   /** The latest server-sent events; empty if they could not be loaded. */
   readonly events: string;
-  /** The replies to the most useful requests, by path: the parsed JSON, or why the certificate may not read it. */
+  /** The replies to the most useful requests, by path: the JSON, or why the certificate may not read it. */
   readonly replies: Readonly<Record<string, FinalReply>>;
 }
 

@@ -51,6 +51,12 @@ export function credentialOf(identity: string): string {
   return identity.replace(/(\/worker-[0-9a-f]+)-[0-9a-f]+$/, "$1");
 }
 
+/** Returns the ids of a joined worker and of its token; undefined for any other `identity`. */
+export function joinedWorkerIds(identity: string): Pick<JoinedPeer, "id" | "token"> | undefined {
+  const [, id, digits] = /\/(worker-([0-9a-f]+)-[0-9a-f]+)$/.exec(identity) ?? [];
+  return id === undefined ? undefined : { id, token: `token-${digits}` };
+}
+
 const LEVELS: Readonly<Record<ClientAccess, number>> = { observe: 0, submit: 1, administer: 2 };
 
 /** Whether the access level `has` includes `needs`. */

@@ -1,19 +1,21 @@
 /** Summarizes the current state of workers and tasks for the dashboard. */
 
-import type { WaitingFacts } from "../../../protocol/messages/monitoring/cluster_info.ts";
 import type {
   Present,
   ShownFunction,
+  ShownStall,
   ShownTotals,
   ShownWorker,
   SlowRun,
 } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
+import { joinedWorkerIds } from "../../../protocol/messages/types/access_grant.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/worker_load.ts";
-import { unrunnableByReason, unrunnableCount } from "../../state/features/stalls/unrunnable_tasks.ts";
+import { stalledCount, stallsByReason } from "../../state/features/stalls/stall_causes.ts";
+import { heartbeatInterval } from "../../state/handlers/worker_membership.ts";
 import { type Counter, type Job, SLOWEST_MAX } from "../../state/model/job.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
@@ -27,6 +29,8 @@ const JOBS_MAX = 10;
 const FUNCTIONS_MAX = 200;
 /** Maximum number of distinct reasons listed for unrunnable tasks. Each task can have a different reason. */
 const REASONS_MAX = 5;
+/** Seconds by which a heartbeat may be late before its worker is shown as silent. */
+const LATE_SECONDS = 4;
 
 /** Returns the current state of workers and tasks. */
 export function clusterSummary(
@@ -42,6 +46,7 @@ export function clusterSummary(
   const workers = activity.slice(0, WORKERS_MAX).map(({ ws, running }) => shown(m, ws, running.size));
   return {
     time: m.now,
+    hasJournal: m.journal !== null,
     running: activity.reduce((sum, { running }) => sum + running.size, 0),
     openRuns: activity.flatMap(({ ws, started }) => blocks.openRuns(ws, started, m.now)),
     slowest: slowestOf(jobs, activity.flatMap(({ started }) => started)),
@@ -74,13 +79,17 @@ function slowestOf(jobs: readonly Job[], started: readonly StartedTask[]): SlowR
 }
 
 /** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
-function waitingOf(m: SchedulerMachine): WaitingFacts[] {
-  const found = unrunnableByReason(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
-    0,
-    REASONS_MAX,
-  );
-  const tasks = found.reduce((rest, { tasks }) => rest - tasks, unrunnableCount(m));
-  return tasks > 0 ? [...found, { reason: "as above, or for other reasons", tasks, graphs: 0 }] : found;
+function waitingOf(m: SchedulerMachine): ShownStall[] {
+  const found = stallsByReason(m)
+    .sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks)
+    .slice(0, REASONS_MAX)
+    .map((stall) => {
+      const jobs = Array.from(stall.jobs.values().take(JOBS_MAX), ({ id, name }) => ({ id, name }));
+      return { ...stall, jobs };
+    });
+  const tasks = found.reduce((rest, { tasks }) => rest - tasks, stalledCount(m));
+  const rest = { reason: "as above, or for other reasons", tasks, graphs: 0, jobs: [] };
+  return tasks > 0 ? [...found, rest] : found;
 }
 
 /** Returns totals over all workers. Called every second, so it allocates no object per worker. */
@@ -121,6 +130,7 @@ const NO_WORKER: ShownWorker = {
   pid: 0,
   status: "",
   isRelayed: false,
+  joined: null,
   threads: 0,
   processing: 0,
   running: 0,
@@ -152,12 +162,17 @@ const NO_FUNCTION: ShownFunction = {
 
 function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWorker {
   const memory = memoryOf([ws]);
+  const silence = m.now - ws.lastSeen;
+  // A restarted scheduler has its workers from the journal, before it has heard from them.
+  const isSilent = ws.backlog !== null || silence > heartbeatInterval(m.workers.size) + LATE_SECONDS;
+  const ids = joinedWorkerIds(ws.info.owner ?? "");
   return {
     name: ws.name,
     address: ws.address,
     pid: ws.info.pid ?? 0,
-    status: ws.status,
+    status: isSilent ? "silent" : ws.status,
     isRelayed: ws.isRelayed,
+    joined: ids === undefined ? null : { ...ids, expiry: ws.certificateExpiry ?? 0 },
     threads: ws.nthreads,
     processing: ws.processing.size,
     running,
@@ -171,7 +186,7 @@ function shown(m: SchedulerMachine, ws: WorkerState, running: number): ShownWork
     cpu: ws.metrics?.cpu ?? 0,
     fetched: ws.fetchedBytes,
     returned: ws.returnedTasks,
-    silence: rounded(m.now - ws.lastSeen),
+    silence: rounded(silence),
   };
 }
 

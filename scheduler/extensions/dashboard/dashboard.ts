@@ -16,6 +16,7 @@ import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { clusterSummary, totalsOf } from "./cluster_summary.ts";
+import { jobWorkers } from "./running_tasks.ts";
 import { TaskStreamBlocks } from "./task_stream_blocks.ts";
 import { TimeLeftEstimate } from "./time_left.ts";
 import { taskGraph } from "./task_graph.ts";
@@ -52,6 +53,7 @@ export class Dashboard implements Extension {
   readonly requests: RequestHandlers = {
     picture: (m) => this.#moment(m),
     cluster_summary: (m): Present => ({ ...clusterSummary(m, this.#blocks), departed: this.#departed }),
+    job_workers: (m, { job }) => jobWorkers(m, job),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { search, caller = ADMINISTRATOR }) => taskList(m, search, caller),
     task_page: (m, { key }) => taskPage(m, resolveKey(m, key), this.#runs),

@@ -207,6 +207,10 @@ Deno.test("Dashboard gives no time left while some tasks can't run", () => {
       const graph = namedGraph([["load-9"]], { resources: { GPU: 1 } });
       fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
     },
+    "a paused worker": (fixture) => {
+      const paused = { op: "worker-status-change", status: "paused", stimulus_id: "full" } as const;
+      fixture.handle({ op: "worker-messages", worker: A, messages: [paused] });
+    },
     "no workers": (fixture) => {
       for (const worker of [A, B]) fixture.handle({ op: "remove-worker", worker, stimulusId: "died" });
     },
@@ -263,7 +267,7 @@ Deno.test("Dashboard finds tasks, and has a page for each", () => {
   assertEquals(page.explanation.reason, "it needs 1 result that is not there yet");
   assertEquals([page.dependencies.count, page.dependencies.first[0], page.dependents.count], [
     2,
-    ["load-1", "load-1", "memory"],
+    ["load-1", "load-1", "done"],
     0,
   ]);
   const error = () => fixture.askItself({ op: "task_error", key: "load-2" as Key }) as RemoteErrorInfo | null;
@@ -288,7 +292,7 @@ Deno.test("Dashboard shows a failure before and after its task is forgotten, and
   const key = "load-1" as Key;
   for (const state of ["erred", null]) {
     const rows = (access: ClientAccess) =>
-      search(fixture, { state: "erred" }, { identity: "", access }).tasks.map(({ key, worker, error }) => {
+      search(fixture, { state: "failed" }, { identity: "", access }).tasks.map(({ key, worker, error }) => {
         return [key, worker, error.split(":")[0]];
       });
     assertEquals([rows("administer"), rows("observe")], [[[key, A, "Error"]], [[key, A, ""]]]);
@@ -354,7 +358,7 @@ Deno.test("Dashboard finds the page of a tuple key by its label in the graph", (
   const [key] = (fixture.askItself({ op: "task_graph" }) as TaskGraph).keys as [Key];
   const pageOf = (key: string) => fixture.askItself({ op: "task_page", key: key as Key }) as TaskPage;
   assertEquals([key, pageOf(key).explanation.state], ["('x', 0)", "processing"]);
-  assertEquals([pageOf(tuple).text, pageOf("sum").blockerTexts], [key, [key]]);
+  assertEquals([pageOf(tuple).text, pageOf("sum").blockers.map(([, text]) => text)], [key, [key]]);
   end(fixture, tuple, 1, true);
   assertEquals((fixture.askItself({ op: "task_error", key }) as RemoteErrorInfo | null)?.name, "Error");
 });
@@ -369,7 +373,7 @@ Deno.test("Dashboard finds a task by state beyond the limit on scanned keys", ()
     const { tasks, isPart } = search(fixture, { text, state });
     return [tasks.map(({ key }) => key), isPart];
   };
-  assertEquals([find("", "waiting"), find("", "erred")], [[["sum"], false], [[], false]]);
+  assertEquals([find("", "waiting"), find("", "failed")], [[["sum"], false], [[], false]]);
   assertEquals(
     [find("sum", ""), find("su", "")],
     [[["sum"], true], [[], true]],
@@ -388,6 +392,27 @@ Deno.test("Dashboard counts all tasks that can't run, and gives a few of the rea
   assertEquals(counts(), [1, 1, 1, 1, 1, 25]);
   need(100, 12_000);
   assertEquals(counts(), [9970, 1, 1, 1, 1, 2056]);
+});
+
+Deno.test("Dashboard says why the tasks of a paused worker can't run, and whose they are", () => {
+  for (
+    const [expired, reason] of [[false, /memory is nearly full/], [true, /certificates .* expired/]] as const
+  ) {
+    const fixture = new ExtensionFixture();
+    submit(fixture, ["load-1"], ["load-2"], ["load-3"]);
+    const metrics = { bandwidth: { total: 1, workers: {}, types: {} } } as never;
+    fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing: { "load-1": 1 } });
+    const paused = { op: "worker-status-change", status: "paused", stimulus_id: "s" } as const;
+    const messages = [{ ...paused, certificate: { expiry: 0, expired } }];
+    fixture.handle({ op: "worker-messages", worker: A, messages });
+    if (!expired) {
+      assertEquals(picture(fixture).present.waiting, [], "a brief pause is a part of spilling");
+      fixture.now += 4;
+    }
+    const { waiting, jobs } = picture(fixture).present;
+    assertEquals(waiting.map((one) => [one.tasks, one.jobs.map(({ id }) => id)]), [[2, [jobs[0]?.id]]]);
+    assertMatch(waiting[0]?.reason ?? "", reason);
+  }
 });
 
 Deno.test("Dashboard counts as many tasks of each function as running as the worker has reported", () => {

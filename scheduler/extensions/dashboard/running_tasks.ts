@@ -2,6 +2,8 @@
  * Decides which of a worker's assigned tasks the dashboard counts as running. All panels use this one rule.
  */
 
+import type { JobWorkers } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
@@ -48,4 +50,15 @@ export function runningTasks(ws: WorkerState, started: readonly StartedTask[]): 
     ended.set(ts.group, count - 1);
   }
   return running;
+}
+
+/** Returns the workers that have tasks of the job with this id or name. */
+export function jobWorkers(m: SchedulerMachine, name: string): JobWorkers {
+  const job = m.features.jobs.find(name);
+  const isOwn = (ts: TaskState) => job !== undefined && counterIn(job, ts) !== undefined;
+  const workers = [...m.workers.values()].filter((ws) => Iterator.from(ws.processing).some(isOwn));
+  return {
+    addresses: workers.map(({ address }) => address),
+    areShared: workers.some((ws) => !runningTasks(ws, startedTasks(m, ws)).values().every(isOwn)),
+  };
 }

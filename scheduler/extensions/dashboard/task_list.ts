@@ -5,6 +5,7 @@ import type {
   ListedTask,
   TaskList,
   TaskSearch,
+  TaskStatus,
 } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import type { JobFailure } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -14,6 +15,7 @@ import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { resolveKey } from "./task_page.ts";
+import { statuses, type StatusOf } from "./task_status.ts";
 import { type Caller, failuresFor, mayAccess, ownersOfError } from "../../state/model/ownership.ts";
 
 /** Maximum number of keys that a search compares with its text, so that it does not block the scheduler. */
@@ -21,7 +23,7 @@ const SCANNED_MAX = 100_000;
 /** Maximum characters of an error in a row. */
 const ERROR_MAX = 200;
 
-/** Returns a page of the matching tasks. A search for `erred` also finds the failures that jobs recorded. */
+/** Returns a page of the matching tasks. A search for `failed` also finds the failures that jobs recorded. */
 export function taskList(m: SchedulerMachine, search: TaskSearch, caller: Caller): TaskList {
   const { text, offset, limit } = search;
   const tasks: ListedTask[] = [];
@@ -29,23 +31,26 @@ export function taskList(m: SchedulerMachine, search: TaskSearch, caller: Caller
   const isOnPage = () => ++total > offset && tasks.length < limit;
   const hasText = (key: Key, name: string) =>
     `${keyText(key)}\n${name}`.toLowerCase().includes(text.toLowerCase());
-  const passes = filterOf(m, search);
+  const statusOf = statuses(m);
+  const passes = filterOf(m, search, statusOf);
   const sources = candidates(m, search);
   // A whole key is found even beyond `SCANNED_MAX`.
   const named = sources === undefined ? m.tasks.get(resolveKey(m, text as Key)) : undefined;
-  if (named !== undefined && passes(named) && isOnPage()) tasks.push(rowOf(m, named, caller));
+  if (named !== undefined && passes(named) && isOnPage()) {
+    tasks.push(rowOf(m, named, statusOf(named), caller));
+  }
   let scanned = 0;
   for (const source of sources ?? [m.tasks.values()]) {
     for (const ts of source) {
-      // The other filters are cheap, so a search for a rare state, such as `erred`, reaches the end.
+      // The other filters are cheap, so a search for a rare state, such as `failed`, reaches the end.
       if (ts === named || !passes(ts)) continue;
       if (text !== "" && scanned++ === SCANNED_MAX) return { tasks, total, isPart: true };
       if ((text === "" || hasText(ts.key, ts.group.label)) && isOnPage()) {
-        tasks.push(rowOf(m, ts, caller));
+        tasks.push(rowOf(m, ts, statusOf(ts), caller));
       }
     }
   }
-  if (search.state !== "erred" || sources !== undefined) return { tasks, total, isPart: false };
+  if (search.state !== "failed" || sources !== undefined) return { tasks, total, isPart: false };
   for (const failure of forgottenFailures(m, search, caller)) {
     if (hasText(failure.key, failure.function) && isOnPage()) tasks.push(recordedRow(failure));
   }
@@ -63,10 +68,12 @@ function candidates(m: SchedulerMachine, search: TaskSearch): Iterable<TaskState
 }
 
 /** Returns the test for a search's state, job and function. */
-function filterOf(m: SchedulerMachine, search: TaskSearch): (ts: TaskState) => boolean {
+function filterOf(m: SchedulerMachine, search: TaskSearch, statusOf: StatusOf): (ts: TaskState) => boolean {
   const job = search.job === "" ? undefined : m.features.jobs.find(search.job);
+  // As in a job's counts, pending tasks include the running ones.
+  const wanted = search.state === "pending" ? ["pending", "running"] : [search.state];
   return (ts) => {
-    if (search.state !== "" && ts.stateName !== search.state) return false;
+    if (search.state !== "" && ts.stateName !== search.state && !wanted.includes(statusOf(ts))) return false;
     const name = search.job === "" ? ts.group.label : job && counterIn(job, ts)?.tally.name;
     return name !== undefined && (search.function === "" || name === search.function);
   };
@@ -84,7 +91,7 @@ function forgottenFailures(m: SchedulerMachine, search: TaskSearch, caller: Call
   );
 }
 
-function rowOf(m: SchedulerMachine, ts: TaskState, caller: Caller): ListedTask {
+function rowOf(m: SchedulerMachine, ts: TaskState, status: TaskStatus, caller: Caller): ListedTask {
   const { key, failure } = ts;
   const [holder] = ts.whoHas;
   const failedOn = failure?.culprit === key ? failure.worker : undefined;
@@ -99,6 +106,7 @@ function rowOf(m: SchedulerMachine, ts: TaskState, caller: Caller): ListedTask {
     key,
     text: keyText(key),
     function: ts.group.label,
+    status,
     state: ts.stateName,
     worker: (ts.processingOn ?? holder)?.name ?? (failedOn && m.workers.get(failedOn)?.name) ?? failedOn ??
       "",
@@ -109,7 +117,16 @@ function rowOf(m: SchedulerMachine, ts: TaskState, caller: Caller): ListedTask {
 
 function recordedRow({ key, function: name, worker, error }: JobFailure): ListedTask {
   const line = firstLine(error ?? "");
-  return { key, text: keyText(key), function: name, state: "erred", worker, nbytes: -1, error: line };
+  return {
+    key,
+    text: keyText(key),
+    function: name,
+    status: "failed",
+    state: "erred",
+    worker,
+    nbytes: -1,
+    error: line,
+  };
 }
 
 function firstLine(error: string): string {

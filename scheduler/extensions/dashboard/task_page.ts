@@ -5,7 +5,11 @@
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskExplanation } from "../../../protocol/messages/monitoring/cluster_info.ts";
-import type { RelatedTasks, TaskPage } from "../../../protocol/messages/monitoring/dashboard_data.ts";
+import type {
+  NamedTask,
+  RelatedTasks,
+  TaskPage,
+} from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
@@ -15,6 +19,7 @@ import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_err
 import { jobsOf } from "../../state/features/jobs/task_counts.ts";
 import type { Job } from "../../state/model/job.ts";
 import { locatedError } from "../functions/source_positions.ts";
+import { statuses } from "./task_status.ts";
 import { explain } from "../introspection/explain.ts";
 import {
   type Caller,
@@ -74,10 +79,20 @@ export function taskPage(m: SchedulerMachine, key: Key, runs: WeakMap<TaskState,
   const recordedRun = listed && { worker: listed.worker, seconds: record?.run?.seconds ?? null };
   const jobs = running.length > 0 || record === undefined ? running : [record.job];
   const [explanation = { key, state: null, reason: "", blockers: [], workers: {} }] = explain(m, [key]);
+  const statusOf = statuses(m);
+  const named = (one: TaskState): NamedTask => [one.key, keyText(one.key), statusOf(one)];
+  const related = (tasks: Members<TaskState>): RelatedTasks => {
+    return { count: tasks.size, first: Array.from(tasks.values().take(RELATED_MAX), named) };
+  };
+  const recordedStatus = record === undefined ? null : record.failure === undefined ? "done" : "failed";
   return {
     text: keyText(key),
+    status: ts === undefined ? recordedStatus : statusOf(ts),
     explanation: { ...explanation, workers: byLabel(m, explanation.workers) },
-    blockerTexts: explanation.blockers.map(({ key }) => keyText(key)),
+    blockers: explanation.blockers.flatMap(({ key, reason }) => {
+      const blocker = m.tasks.get(key);
+      return blocker === undefined ? [] : [[...named(blocker), reason] as const];
+    }),
     jobs: jobs.slice(0, PEERS_MAX).map(({ id, name }) => ({ id, name })),
     run: (ts && runs.get(ts)) ?? recordedRun ?? null,
     hasFailed: ts === undefined ? record?.failure !== undefined : ts.failure !== null,
@@ -115,13 +130,5 @@ function detailsOf(ts: TaskState): TaskPage["facts"] {
     worker_restrictions: ts.restrictions?.slice(0, PEERS_MAX).map(keyText).join(", ") ?? null,
     resource_restrictions: ts.resources === null ? null : JSON.stringify(ts.resources),
     actor: ts.isActor,
-  };
-}
-
-function related(tasks: Members<TaskState>): RelatedTasks {
-  const first = tasks.values().take(RELATED_MAX);
-  return {
-    count: tasks.size,
-    first: Array.from(first, (ts) => [ts.key, keyText(ts.key), ts.stateName] as const),
   };
 }

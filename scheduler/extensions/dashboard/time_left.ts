@@ -2,7 +2,7 @@
 
 import { Throughput } from "../../../internal/throughput.ts";
 import type { TimeLeft } from "../../../protocol/messages/monitoring/dashboard_data.ts";
-import { unrunnableCount } from "../../state/features/stalls/unrunnable_tasks.ts";
+import { stalledCount } from "../../state/features/stalls/stall_causes.ts";
 import type { Tally } from "../../state/model/job.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { startedTasks } from "./running_tasks.ts";
@@ -70,8 +70,7 @@ function meanSeconds({ runs, seconds }: Tally): number {
 
 /** Whether some tasks can't run until a worker joins or resumes, or until their client reconnects. */
 function isStuck(m: SchedulerMachine): boolean {
-  return unrunnableCount(m) > 0 ||
-    m.pools.some(({ queued, running }) => queued.size > 0 && running.size === 0) ||
+  return stalledCount(m) > 0 ||
     m.clients.values().some((cs) =>
       cs.reconnectDeadline !== null && (m.features.jobs.of(cs)?.pending ?? 0) > 0
     );

@@ -2,6 +2,8 @@
 
 import { clockTime, select, setText } from "./tools.js";
 
+/** @typedef {import("../../../protocol/messages/monitoring/final_state.ts").FinalState} FinalState */
+
 /** Milliseconds before the page reconnects after the event stream was closed. */
 const RECONNECT_MS = 3000;
 /** Milliseconds by which a sample may be late before the scheduler counts as not answering. */
@@ -26,23 +28,22 @@ export class Connection {
   }
 
   /**
-   * Closes the stream for good, because the program that serves the page has ended.
+   * Closes the stream for good, because the process that serves the page has ended.
    *
-   * @param {import("./ending.js").FinalState} state
+   * @param {FinalState} state
    */
-  finish({ time, events }) {
+  finish({ time, events, isProgram }) {
     this.#hasEnded = true;
     this.#close();
     for (const [, name = "", data = ""] of events.matchAll(/^event: (\w+)\ndata: ([^\n]*)/gm)) {
       this.#handlers[name]?.(/** @type {never} */ (JSON.parse(data)));
     }
-    const ended = `The program that served this page ended at ${clockTime(time)}.`;
-    if (events === "") show("lost", "Program ended", `${ended} Its final state could not be loaded.`);
-    else {show(
-        "ended",
-        "Program ended",
-        `${ended} This is its final state, until you reload or close the page.`,
-      );}
+    const [short, ended] = isProgram
+      ? ["Program ended", `The program that served this page ended at ${clockTime(time)}.`]
+      : ["Dashboard stopped", `"dask dashboard" was stopped at ${clockTime(time)}, which ends no job.`];
+    const state = isProgram ? "its final state" : "the cluster's state at that time";
+    if (events === "") show("lost", short, `${ended} The last state could not be loaded.`);
+    else show("ended", short, `${ended} This is ${state}, until you reload or close the page.`);
   }
 
   /**
@@ -104,6 +105,15 @@ export class Connection {
     const since = clockTime(this.#answeredAt);
     show("lost", `No answer since ${since}`, `${reason}. What you see is out of date.`);
   }
+}
+
+/**
+ * Says why the page gets no more data.
+ *
+ * @param {FinalState} state
+ */
+export function endText({ isProgram }) {
+  return isProgram ? "The program has ended" : "The dashboard was stopped";
 }
 
 /**

@@ -13,6 +13,13 @@ const LEGEND_MAX = 24;
 /** Line height of labels, and minimum radius of failed and selected nodes, in pixels. */
 const [LABEL_HEIGHT, MARKED_RADIUS] = [16, 4];
 
+/**
+ * The words for the scheduler's states that are not pending.
+ *
+ * @type {Readonly<Record<string, string>>}
+ */
+const ENDED = { memory: "done", erred: "failed", released: "released" };
+
 const canvas = /** @type {HTMLCanvasElement} */ (select("#graph-view canvas"));
 const caption = select("#graph-caption");
 
@@ -170,7 +177,7 @@ function circle(context, node, radius) {
  * @param {number} node
  */
 function textOf({ nodes, keys, names, states, counts, pending }, node) {
-  if (nodes === "tasks") return `${keys[node]} (${names[node]}): ${states[node]}`;
+  if (nodes === "tasks") return `${keys[node]} (${names[node]}): ${ENDED[states[node] ?? ""] ?? "pending"}`;
   return `${names[node]} · ${number(pending[node] ?? 0)} of ${number(counts[node] ?? 0)} pending`;
 }
 

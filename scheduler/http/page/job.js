@@ -1,19 +1,12 @@
 /** The page of one job, and the list of its failed tasks. Both show the job's record. */
 
 import { durationOf } from "./jobs.js";
+import { showOutput } from "./output.js";
+import { profileButton } from "./profile.js";
 import { doneText, failuresLink, progressBar, setbacks, stepTable, totalOf } from "./progress.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
-import {
-  clockTime,
-  colourOf,
-  counted,
-  createElement,
-  dateTime,
-  number,
-  seconds,
-  workerLabel,
-} from "./tools.js";
+import { colourOf, counted, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").JobPage} JobPage */
@@ -31,6 +24,7 @@ export const jobView = {
   tab: "jobs",
   requests: ({ subject }) => [target("job", { job: subject }), target("output", { job: subject })],
   render({ subject }, [reply, output], present) {
+    showOutput(reply.value?.id, output);
     const job = required(reply);
     if (job === null) return [unknownJob(subject)];
     const { id, tasks, failures } = job;
@@ -51,6 +45,7 @@ export const jobView = {
           ["Owner", job.owner],
           ["Id", id],
         ]),
+        job.state === "running" && profileButton({ job: id }),
       ),
       job.steps.length > 0 && panel("Rows", stepTable(job.steps)),
       job.functions.length > 0 && panel("Functions", functionTable(job)),
@@ -61,7 +56,6 @@ export const jobView = {
           note(failuresLink(`More of the ${number(tasks.failed)} failures`, id, "")),
       ),
       job.slowest.length > 0 && panel("Slowest runs", slowestTable(job)),
-      outputPanel(output),
     ];
   },
 };
@@ -77,7 +71,7 @@ export const failuresView = {
       ? job.tasks.failed
       : job.functions.find((one) => one.name === name)?.failed ?? 0;
     const kept = job.failures.filter((one) => name === "" || one.function === name);
-    const held = href("tasks", "", { state: "erred", job: job.id, function: name });
+    const held = href("tasks", "", { state: "failed", job: job.id, function: name });
     return [panel(
       `${counted(failed, "failed task")}${name && ` of ${name}`}`,
       note("In the job ", jobLink(job)),
@@ -134,29 +128,5 @@ function failureEntry({ key, text, index, function: name, worker, time, error })
     error === null
       ? note("Only the job's owner and administrators may read its errors.")
       : createElement("pre", {}, error),
-  );
-}
-
-/** @param {Reply<OutputPage | null>} reply */
-function outputPanel({ value, refusal }) {
-  if (!value || value.total === 0) return panel("Output", note(refusal ?? "No output"));
-  const lines = value.lines.flatMap(({ time, source, stream, text, dropped }) => [
-    dropped > 0 && note(`${counted(dropped, "line")} dropped`),
-    createElement(
-      "p",
-      {},
-      createElement("small", { title: source }, `${clockTime(time)} ${source}`),
-      createElement("code", { class: stream }, text),
-    ),
-  ]);
-  const part = `The last ${number(value.lines.length)} of ${counted(value.total, "line")}`;
-  return panel(
-    "Output",
-    value.total > value.lines.length && note(`${part}. "dask job logs" prints all that are kept`),
-    createElement(
-      "div",
-      { class: "output", tabindex: 0, role: "region", "aria-label": "Lines of output" },
-      createElement("div", {}, ...lines),
-    ),
   );
 }

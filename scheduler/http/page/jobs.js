@@ -3,6 +3,7 @@
 import { doneText, progressBar, setbacks } from "./progress.js";
 import { required } from "./requests.js";
 import { target } from "./route.js";
+import { sinceStart } from "./scheduler_start.js";
 import { createElement, dateTime, seconds } from "./tools.js";
 import { jobLink, note, pageQuery, pager, stateMark, table, withCommas } from "./widgets.js";
 
@@ -28,7 +29,7 @@ export const jobsView = {
       job.owner,
     ]);
     return [
-      pager(route, total, "job"),
+      pager(route, total, "job", present?.hasJournal === false ? ` ${sinceStart()}` : ""),
       total === 0 && !route.query["state"] && note("Every program that submits tasks appears here."),
       table("List of jobs", ["Job", "State", "Tasks", "Started", "Duration", "Owner"], rows),
     ];

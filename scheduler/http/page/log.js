@@ -2,6 +2,7 @@
 
 import { required } from "./requests.js";
 import { target } from "./route.js";
+import { sinceStart } from "./scheduler_start.js";
 import { compareNames, createElement, dateTime, patch, select, workerLabel } from "./tools.js";
 import { note, pageOf, pager, table } from "./widgets.js";
 import { rowsOf } from "./workers.js";
@@ -24,7 +25,7 @@ export const logView = {
   render(route, [reply, log], present) {
     const { topics, events } = required(reply);
     const workers = present === undefined ? [] : rowsOf(present.workers);
-    offerSources(route, workers, topics);
+    offerSources(route, workers, present?.departed ?? [], topics);
     if (log === undefined) {
       const rows = pageOf(route, events).map(([time, event]) => [dateTime(time), eventText(event)]);
       return [
@@ -34,9 +35,10 @@ export const logView = {
     }
     if (log.refusal !== undefined) return [note(log.refusal)];
     const { lines, remark } = log.value;
-    const sharing = inSameProcess(workers, sourceOf(route).worker).map(({ name }) => workerLabel(name));
+    const { worker } = sourceOf(route);
+    const sharing = inSameProcess(workers, worker).map(({ name }) => workerLabel(name));
     return [
-      pager(route, lines.length, "line", ", newest first"),
+      pager(route, lines.length, "line", worker ? ", newest first" : `, newest first, ${sinceStart()}`),
       remark !== "" && note(remark),
       sharing.length > 1 &&
       note(`These workers run in one process, and share this log: ${sharing.join(", ")}`),
@@ -58,15 +60,17 @@ function sourceOf({ query: { source = "" } }) {
 }
 
 /**
- * Fills the list of sources. It also has the current source, which may be a worker that has left.
+ * Fills the list of sources. It also has the current source, which may be a worker that left long ago.
  *
  * @param {Route} route
  * @param {readonly ShownWorker[]} workers
+ * @param {readonly Pick<ShownWorker, "name" | "address">[]} departed
  * @param {readonly string[]} topics
  */
-function offerSources(route, workers, topics) {
+function offerSources(route, workers, departed, topics) {
   const { worker, topic } = sourceOf(route);
-  const names = new Map(workers.map(({ address, name }) => [address, workerLabel(name)]));
+  const names = new Map(departed.map(({ address, name }) => [address, `${workerLabel(name)} (left)`]));
+  for (const { address, name } of workers) names.set(address, workerLabel(name));
   /** @type {(label: string, kind: string, values: Iterable<string>, current: string) => HTMLElement} */
   const group = (label, kind, values, current) => {
     const textOf = (/** @type {string} */ value) => (kind === "worker" && names.get(value)) || value;

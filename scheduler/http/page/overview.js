@@ -1,8 +1,10 @@
 /** The view Overview: headline figures, progress, slowest tasks, and memory and tasks per worker. */
 
 import { Columns, Line } from "./charts.js";
+import { profileButton } from "./profile.js";
 import { doneText, progressBar, setbacks, stepTable } from "./progress.js";
 import { href } from "./route.js";
+import { sinceStart } from "./scheduler_start.js";
 import { addRuns, clearStream, drawStream } from "./task_stream.js";
 import {
   bytes,
@@ -191,11 +193,15 @@ export const overviewView = {
       show();
     }
     drawStream();
+    patch(select("#slowest-profile"), profileButton({}));
     if (present === undefined) return [];
     drawWorkers(present);
     drawHint(present);
     patch(select("#slowest ol"), ...present.slowest.map(slowRow));
-    setText(select("#slowest-note"), present.slowest.length === 0 ? "No task has run yet" : "");
+    setText(
+      select("#slowest-note"),
+      present.slowest.length === 0 ? "No task of the current jobs has run" : "",
+    );
     return progressOf(present);
   },
 };
@@ -248,7 +254,7 @@ function slowRow({ key, text, worker, seconds: time, isRunning, hasFailed }) {
  * @param {Present} present
  */
 function progressOf({ jobs, functions, functionCount }) {
-  if (jobs.length === 0) return [note("No jobs yet. They appear as soon as a client submits tasks")];
+  if (jobs.length === 0) return [note(`No job ${sinceStart()}. One appears when a client submits tasks`)];
   const rows = Map.groupBy(rowsOf(functions), ({ job }) => job);
   const sections = jobs.map((job) =>
     createElement(

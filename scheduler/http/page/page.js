@@ -8,13 +8,14 @@ import { failuresView, jobView } from "./job.js";
 import { jobsView } from "./jobs.js";
 import { logView } from "./log.js";
 import { addMoment, clearMoments, overviewView } from "./overview.js";
-import { offerProfile } from "./profile.js";
+import { handleProfileButtons, profileView } from "./profile.js";
 import { Router } from "./router.js";
+import { setStart } from "./scheduler_start.js";
 import { taskView } from "./task.js";
 import { setOpenRuns } from "./task_stream.js";
 import { tasksView } from "./tasks.js";
 import { clockTime, counted, createElement, patch, select, setText, workerLabel } from "./tools.js";
-import { link } from "./widgets.js";
+import { jobLink, link, withCommas } from "./widgets.js";
 import { workersView } from "./workers.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Moment} Moment */
@@ -32,6 +33,7 @@ const router = new Router({
   tasks: tasksView,
   task: taskView,
   graph: graphView,
+  profile: profileView,
   log: logView,
   links: connectionsView,
 });
@@ -48,7 +50,7 @@ const connection = new Connection({
     }
     scheduler = `${id} ${started}`;
     setText(select("#address"), address);
-    document.title = `Dask ${address}`;
+    setStart(started);
   },
   moment(/** @type {Moment} */ moment) {
     if (moment.time <= lastSampleTime) return; // a new stream replays earlier samples
@@ -65,9 +67,9 @@ const connection = new Connection({
 
 awaitEnding((state) => {
   connection.finish(state);
-  router.finish(state.replies);
+  router.finish(state);
 });
-offerProfile();
+handleProfileButtons(() => router.update());
 
 /**
  * Returns the lines that appear above every view: tasks that can't run, and workers that died lately.
@@ -75,8 +77,10 @@ offerProfile();
  * @param {Present} present
  */
 function warnings({ time, waiting, departed }) {
-  const lines = waiting.map(({ tasks, graphs, reason }) => {
-    return createElement("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);
+  const lines = waiting.map(({ tasks, graphs, reason, jobs }) => {
+    const whose = jobs.length === 0 ? [] : [jobs.length === 1 ? ". Job: " : ". Jobs: "];
+    const text = `${counted(tasks + graphs, "task")} can't run: ${reason}`;
+    return createElement("li", {}, text, ...whose, ...withCommas(...jobs.map(jobLink)));
   });
   const [last, ...earlier] = departed.filter((one) => one.hasDied && one.time > time - DEATH_SECONDS);
   if (last === undefined) return lines;

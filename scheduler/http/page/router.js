@@ -5,13 +5,17 @@
  * - Replies are dropped when the URL asks for others, so a view never shows the data of another URL.
  * - Requests are repeated while the view is visible. If that fails, the view is marked as stale.
  * - The fields of a form are the URL's parameters with the same names.
+ * - Back and Forward return to the place to which the view was scrolled.
  */
 
+import { endText } from "./connection.js";
 import { request } from "./requests.js";
 import { changed, parseRoute } from "./route.js";
+import { ScrollPlaces } from "./scroll_places.js";
 import { clockTime, createElement, patch, select, setText } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/monitoring/final_state.ts").FinalState} FinalState */
 /** @typedef {import("./requests.js").Reply} Reply */
 /** @typedef {import("./route.js").Route} Route */
 
@@ -32,8 +36,6 @@ const REFRESH_MS = 1500;
 /** Milliseconds from a keystroke in a form to the request. */
 const TYPING_MS = 200;
 
-const NOT_KEPT = "The program has ended, and this view was not kept. Jobs has its counts, errors and output.";
-
 /** Switches between views, and refreshes the current one. */
 export class Router {
   #views;
@@ -48,9 +50,10 @@ export class Router {
   #failure = "";
   #refreshing = new AbortController();
   #present = /** @type {Present | undefined} */ (undefined);
-  /** The replies by path that were kept when the program ended; undefined before that. */
-  #final = /** @type {Record<string, Reply> | undefined} */ (undefined);
+  /** What was kept when the program that serves the page ended; undefined before that. */
+  #final = /** @type {FinalState | undefined} */ (undefined);
   #frame = 0;
+  #places = new ScrollPlaces();
 
   /** @param {Readonly<Record<string, View<never>>>} views By name. The first is the default. */
   constructor(views) {
@@ -60,7 +63,7 @@ export class Router {
     document.addEventListener("submit", (event) => event.preventDefault());
     document.addEventListener("input", ({ target }) => {
       const { name, value } = /** @type {HTMLInputElement} */ (target);
-      history.replaceState(null, "", changed(this.#route, { [name]: value }));
+      history.replaceState(history.state, "", changed(this.#route, { [name]: value }));
       this.#navigate(TYPING_MS);
     });
     this.#navigate(0);
@@ -78,13 +81,13 @@ export class Router {
   }
 
   /**
-   * Stops requesting data, and answers all views from `replies`. If they lack the current view, that stays as
-   * it was last loaded, and is marked as stale.
+   * Stops requesting data, and answers all views from `state`. If it lacks the current view, that stays as it
+   * was last loaded, and is marked as stale.
    *
-   * @param {Record<string, Reply>} replies
+   * @param {FinalState} state
    */
-  finish(replies) {
-    this.#final = replies;
+  finish(state) {
+    this.#final = state;
     this.#refreshFrom(0);
   }
 
@@ -94,6 +97,7 @@ export class Router {
 
   /** @param {number} delayMs */
   #navigate(delayMs) {
+    this.#places.onNavigation();
     const [before, route] = [this.#route, parseRoute(location.hash)];
     const [first = ""] = Object.keys(this.#views);
     const { view, subject } = this.#route = Object.hasOwn(this.#views, route.view)
@@ -119,8 +123,8 @@ export class Router {
     this.#refreshing.abort();
     const { signal } = this.#refreshing = new AbortController();
     const isShown = this.#loaded !== undefined && this.#slow?.length === 1;
-    this.#slow = this.#final && (isShown ? this.#slow : [{ refusal: "The program has ended" }]);
-    const kept = this.#targets.flatMap((target) => this.#final?.[target] ?? []);
+    this.#slow = this.#final && (isShown ? this.#slow : [{ refusal: endText(this.#final) }]);
+    const kept = this.#targets.flatMap((target) => this.#final?.replies[target] ?? []);
     if (this.#final !== undefined || this.#targets.length === 0) {
       const isKept = kept.length === this.#targets.length;
       if (isKept) this.#loaded = { replies: kept, time: 0 };
@@ -161,8 +165,16 @@ export class Router {
   }
 
   #draw() {
-    if (document.hidden) return;
     const main = select(`#${this.#route.view}-view`);
+    if (!document.hidden) this.#drawContent(main);
+    const { subject } = this.#route;
+    const heading = subject && (main.querySelector(".content h2")?.textContent ?? subject);
+    const cluster = `Dask ${select("#address").textContent}`.trim();
+    document.title = [heading, main.ariaLabel, cluster].filter(Boolean).join(" · ");
+  }
+
+  /** @param {HTMLElement} main The element of the current view. */
+  #drawContent(main) {
     const [loaded, failure] = [this.#loaded, this.#failure];
     const content = select(".content", main);
     const say = (/** @type {string} */ text) => patch(content, createElement("p", { class: "empty" }, text));
@@ -174,8 +186,9 @@ export class Router {
       } catch (error) {
         say(`Can't show this view: ${/** @type {Error} */ (error).message}`);
       }
-    } else if (this.#final !== undefined) say(NOT_KEPT);
-    else say(failure === "" ? "Loading …" : `Can't load this view: ${failure}`);
+    } else if (this.#final !== undefined) {
+      say(`${endText(this.#final)}, and this view was not kept. Jobs has counts, errors and output.`);
+    } else say(failure === "" ? "Loading …" : `Can't load this view: ${failure}`);
     main.classList.toggle("unloaded", loaded === undefined);
     const isStale = loaded !== undefined && failure !== "";
     main.classList.toggle("stale", isStale);
@@ -184,5 +197,6 @@ export class Router {
       const [input, value] = [/** @type {HTMLInputElement} */ (field), this.#route.query];
       if (input.value !== (value[input.name] ?? "")) input.value = value[input.name] ?? "";
     }
+    if (loaded !== undefined) this.#places.restore();
   }
 }

@@ -1,7 +1,9 @@
 /** The page of one task: why it is in its state, its error and input, its neighbours and its history. */
 
+import { profileButton } from "./profile.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
+import { sinceStart } from "./scheduler_start.js";
 import { bytes, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
@@ -38,10 +40,10 @@ export const taskView = {
     page.value?.explanation.state === "erred" ? target("input", { key }) : undefined,
   render(_, [reply, error, input]) {
     const page = required(reply);
-    const { explanation: { key, state, blockers, workers }, story } = page;
-    const blocking = blockers.map((one, i) => {
-      return [taskLink(one.key, page.blockerTexts[i] ?? ""), stateMark(one.state ?? "unknown"), one.reason];
-    });
+    const { explanation: { key, state, workers }, blockers, story } = page;
+    const blocking = blockers.map((
+      [key, text, status, why],
+    ) => [taskLink(key, text), stateMark(status), why]);
     const history = story.map(([time, from, to, why]) => [dateTime(time), from, to, why]);
     return [
       summary(page),
@@ -51,14 +53,14 @@ export const taskView = {
       listPanel("Candidate workers", ["Worker", "Status"], Object.entries(workers)),
       related("Dependencies", page.dependencies, href("tasks", "", { neededBy: key })),
       related("Dependents", page.dependents, href("tasks", "", { needs: key })),
-      listPanel("History", ["Time", "From", "To", "Cause"], history),
+      listPanel("History", ["Time", "From", "To", "Cause"], history, note(`Known ${sinceStart()}`)),
     ];
   },
 };
 
 /** @param {TaskPage} page */
 function summary(
-  { text, explanation: { state, reason }, facts: fields, jobs, run, clients, holders, hasFailed },
+  { text, explanation: { key, state, reason }, facts: fields, jobs, run, clients, holders, status },
 ) {
   const why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
   return panel(
@@ -66,12 +68,13 @@ function summary(
     createElement(
       "p",
       { class: "answer" },
-      stateMark(state ?? (hasFailed ? "erred" : "forgotten")),
+      stateMark(status ?? "forgotten"),
       `: ${why}`,
     ),
     facts([
       ["Function", String(fields["function"] ?? "")],
       ["Job", jobs.length > 0 && createElement("span", {}, ...withCommas(...jobs.map(jobLink)))],
+      ["State in the scheduler", state],
       ["Ran on", run !== null && workerLabel(run.worker)],
       ["Duration", typeof run?.seconds === "number" && seconds(run.seconds)],
       ["Result size", typeof fields["nbytes"] === "number" && bytes(fields["nbytes"])],
@@ -81,6 +84,7 @@ function summary(
       ["Workers with data", holders.join(", ")],
       ["Wanted by", clients.join(", ")],
     ]),
+    state === "processing" && profileButton({ key }),
   );
 }
 
@@ -126,7 +130,7 @@ function listPanel(title, heads, rows, footer) {
  * @param {string} all The fragment of the complete list.
  */
 function related(title, { count, first }, all) {
-  const rows = first.map(([key, text, state]) => [taskLink(key, text), stateMark(state)]);
+  const rows = first.map(([key, text, status]) => [taskLink(key, text), stateMark(status)]);
   const more = count > first.length && note(link(all, `All ${number(count)}`));
   return listPanel(`${title} (${number(count)})`, ["Key", "State"], rows, more);
 }

@@ -16,6 +16,18 @@ const LINKED_FILTERS = {
   needs: "Needs",
 };
 
+/**
+ * What a pending task waits for, by the scheduler's name of its state.
+ *
+ * @type {Readonly<Record<string, string>>}
+ */
+const PENDING = {
+  "waiting": "on inputs",
+  "no-worker": "without a worker",
+  "queued": "in the queue",
+  "processing": "on its worker",
+};
+
 /** @type {import("./router.js").View<[import("./requests.js").Reply<TaskList>]>} */
 export const tasksView = {
   requests: (route) => [target("tasks", { ...route.query, page: "", ...pageQuery(route) })],
@@ -30,7 +42,10 @@ export const tasksView = {
     const rows = tasks.map((task) => [
       taskLink(task.key, task.text),
       task.function,
-      stateMark(task.state),
+      [
+        stateMark(task.status),
+        task.status === "pending" && createElement("small", {}, ` ${PENDING[task.state]}`),
+      ],
       task.worker,
       task.error === "" ? task.nbytes >= 0 && bytes(task.nbytes) : createElement("code", {}, task.error),
     ]);

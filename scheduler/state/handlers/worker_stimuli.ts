@@ -376,7 +376,10 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
-  if (status === "paused") m.features.stallWarnings.scheduleCheck();
+  if (status === "paused") {
+    ws.pausedAt = m.now;
+    m.features.stallWarnings.scheduleCheck();
+  }
   ws.pool.resourceWorkersCache = null;
   m.replicasChanged = true;
   if (status !== "running") {

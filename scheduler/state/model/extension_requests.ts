@@ -85,6 +85,7 @@ export type DashboardRequest =
   | { readonly op: "picture" }
   | { readonly op: "cluster_summary" }
   | { readonly op: "task_graph" }
+  | { readonly op: "job_workers"; readonly job: string }
   | { readonly op: "task_list"; readonly search: TaskSearch }
   | { readonly op: "task_page" | "task_error"; readonly key: Key };
 

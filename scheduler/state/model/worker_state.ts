@@ -227,6 +227,8 @@ export class WorkerState {
   noDiskFor: WeakSet<TaskState> | null = null;
   /** Time of its last message, in seconds since the epoch. */
   lastSeen: number;
+  /** When it last changed its status to `paused`, in seconds since the epoch. */
+  pausedAt = -Infinity;
   /** Metrics of its last heartbeat, or of its registration. */
   metrics: WorkerMetrics | null;
   /** Seconds that each of its tasks had run at its last heartbeat. */
@@ -315,6 +317,7 @@ export class WorkerState {
     this.lastSeen -= seconds;
     this.progressAt -= seconds;
     this.reportedAt -= seconds;
+    this.pausedAt -= seconds;
     this.claims?.setBack(seconds);
     for (const order of this.freeing.values()) order.time -= seconds;
   }

@@ -5,7 +5,7 @@ import type { WaitingFacts } from "../../../protocol/messages/monitoring/cluster
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { StoryEntry } from "../../../runtime/machine/story.ts";
 import { holders } from "../dispatch/task_messages.ts";
-import { unrunnableByReason } from "../features/stalls/unrunnable_tasks.ts";
+import { stallsByReason } from "../features/stalls/stall_causes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type StateName } from "../model/task_state.ts";
@@ -38,7 +38,7 @@ export class TaskQueries {
 
   /** Numbers of tasks and graphs that no worker can run, by reason. */
   get unrunnable(): WaitingFacts[] {
-    return unrunnableByReason(this.#m);
+    return stallsByReason(this.#m).map(({ reason, tasks, graphs }) => ({ reason, tasks, graphs }));
   }
 
   /** Whether there is a task or a value with this key. */

@@ -3,16 +3,23 @@
  * yield it from {@linkcode stalledTasks}, and call the hook `scheduleCheck` where it can begin.
  */
 
+import { StringMap } from "../../../../internal/collections/string_map.ts";
+import { sum } from "../../../../internal/sum.ts";
 import { bytesText } from "../../../../internal/units.ts";
+import type { WaitingFacts } from "../../../../protocol/messages/monitoring/cluster_info.ts";
+import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { onlyExpired } from "../../handlers/expired_workers.ts";
 import { MEMORY_CURE } from "../../model/errors.ts";
+import type { Job } from "../../model/job.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import { poolOf } from "../../model/task_classification.ts";
 import type { TaskState } from "../../model/task_state.ts";
+import type { WorkerPool } from "../../model/worker_pool.ts";
 import type { WorkerState } from "../../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../placement/constraints.ts";
 import { waitsForIsolation } from "../../placement/suspects.ts";
-import { reasonOf } from "./unrunnable_tasks.ts";
+import { jobsOf } from "../jobs/task_counts.ts";
+import { EXAMINED_MAX, missingWorker, reasonOf } from "./unrunnable_tasks.ts";
 
 /** Why a task makes no progress, in words for its client. Tasks with the same `reason` share one warning. */
 export interface Cause {
@@ -70,20 +77,78 @@ export function blockOf(ws: WorkerState): Cause | undefined {
   return ws.nthreads === 0 ? NO_THREADS : undefined;
 }
 
-/** Yields the tasks that no worker starts now. A task can have several causes. */
-export function* stalledTasks(m: SchedulerMachine): Generator<readonly [TaskState, Cause], void, undefined> {
-  for (const { workers, unrunnable, queued } of m.pools) {
+/**
+ * Seconds for which a pause is left out of a report of the present. A worker that spills pauses briefly again
+ * and again.
+ */
+const BRIEF_PAUSE_SECONDS = 3;
+
+/**
+ * Yields the tasks that no worker starts now. A task can have several causes.
+ *
+ * @param ignoredSince Workers that have paused for their memory after this time count as running.
+ */
+export function* stalledTasks(
+  m: SchedulerMachine,
+  ignoredSince = Infinity,
+): Generator<readonly [TaskState, Cause], void, undefined> {
+  for (const pool of m.pools) {
     let last: readonly [TaskState, Cause] | undefined; // tasks of a graph share their constraints
     const withCause = (ts: TaskState) => {
       if (waitsForIsolation(m, ts)) return [ts, ISOLATED] as const;
       return last = [ts, last !== undefined && haveSameConstraints(ts, last[0]) ? last[1] : causeOf(m, ts)];
     };
-    const usable = workers.filter((ws) => ws.status === "running" && ws.nthreads > 0);
-    // Tasks on a blocked worker can still be stolen, unless the other workers are idle and have not done so.
-    if (usable.every(({ busy }) => busy === 0)) yield* blockedTasks(workers);
-    for (const ts of unrunnable) yield withCause(ts);
-    if (usable.length === 0) { for (const ts of queued.values()) yield withCause(ts); }
+    const { blocked, isQueueStalled } = stallsIn(pool, ignoredSince);
+    yield* blockedTasks(blocked);
+    for (const ts of pool.unrunnable) yield withCause(ts);
+    if (isQueueStalled) { for (const ts of pool.queued.values()) yield withCause(ts); }
   }
+}
+
+/** Returns the workers whose assigned tasks are stalled, and whether the queued tasks are. */
+function stallsIn(
+  { workers }: WorkerPool,
+  ignoredSince: number,
+): { blocked: WorkerState[]; isQueueStalled: boolean } {
+  const isUsable = ({ status, isExpired, pausedAt, nthreads }: WorkerState) =>
+    (status === "running" || (status === "paused" && !isExpired && pausedAt > ignoredSince)) && nthreads > 0;
+  const usable = workers.filter(isUsable);
+  // Tasks on a blocked worker can still be stolen, unless the other workers are idle and have not done so.
+  const isIdle = usable.every(({ busy }) => busy === 0);
+  const blocked = isIdle ? workers.filter((ws) => !isUsable(ws) && blockOf(ws) !== undefined) : [];
+  return { blocked, isQueueStalled: usable.length === 0 };
+}
+
+/** Returns the number of the tasks of {@linkcode stallsByReason}, without its limit. */
+export function stalledCount(m: SchedulerMachine): number {
+  const notStarted = (ws: WorkerState) =>
+    ws.processing.size -
+    Object.keys(ws.executing).filter((key) => m.tasks.get(key as Key)?.processingOn === ws).length;
+  return sum(m.pools, (pool) => {
+    const { blocked, isQueueStalled } = stallsIn(pool, m.now - BRIEF_PAUSE_SECONDS);
+    return sum(blocked, notStarted) + pool.unrunnable.size + (isQueueStalled ? pool.queued.size : 0);
+  });
+}
+
+/** The tasks and graphs that are stalled for one reason. */
+export interface Stall extends WaitingFacts {
+  /** The running jobs that wait for them. */
+  readonly jobs: ReadonlySet<Job>;
+}
+
+/** Groups the stalled tasks, and the graphs that no worker can turn into tasks, by reason. */
+export function stallsByReason(m: SchedulerMachine): Stall[] {
+  const stalls = new StringMap<string, { reason: string; tasks: number; graphs: number; jobs: Set<Job> }>();
+  const stallOf = (reason: string, jobs: readonly Job[]) => {
+    let stall = stalls.get(reason);
+    if (stall === undefined) stalls.set(reason, stall = { reason, tasks: 0, graphs: 0, jobs: new Set() });
+    for (const job of jobs) stall.jobs.add(job);
+    return stall;
+  };
+  const tasks = stalledTasks(m, m.now - BRIEF_PAUSE_SECONDS).take(EXAMINED_MAX);
+  for (const [ts, { reason }] of tasks) stallOf(reason, jobsOf(ts)).tasks++;
+  for (const count of m.promised.graphs.values()) stallOf(missingWorker("python"), []).graphs += count;
+  return [...stalls.values()];
 }
 
 /** Yields the tasks that are assigned to blocked workers, and have not started. */

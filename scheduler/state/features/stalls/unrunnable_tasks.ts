@@ -4,8 +4,6 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import { StringMap } from "../../../../internal/collections/string_map.ts";
-import type { WaitingFacts } from "../../../../protocol/messages/monitoring/cluster_info.ts";
 import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
@@ -21,28 +19,6 @@ export function* unrunnableTasks(m: SchedulerMachine): Generator<TaskState, void
     yield* pool.unrunnable;
     if (pool.workers.length === 0) yield* pool.queued.values();
   }
-}
-
-/** Returns the number of {@linkcode unrunnableTasks}. */
-export function unrunnableCount(m: SchedulerMachine): number {
-  let count = 0;
-  for (const pool of m.pools) {
-    count += pool.unrunnable.size + (pool.workers.length === 0 ? pool.queued.size : 0);
-  }
-  return count;
-}
-
-/** Returns the numbers of unrunnable tasks and graphs, by reason. */
-export function unrunnableByReason(m: SchedulerMachine): WaitingFacts[] {
-  const counts = new StringMap<string, { tasks: number; graphs: number }>();
-  const countOf = (reason: string) => {
-    let found = counts.get(reason);
-    if (found === undefined) counts.set(reason, found = { tasks: 0, graphs: 0 });
-    return found;
-  };
-  for (const ts of unrunnableTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
-  for (const count of m.promised.graphs.values()) countOf(missingWorker("python")).graphs += count;
-  return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
 }
 
 /** Returns the reason why no worker may run a task. */

@@ -81,7 +81,7 @@ Deno.test("A client is also warned if no worker can turn its graph into tasks", 
 
 Deno.test("The reason why a task can't run names what it asks for, and at most five workers", () => {
   const fixture = new Fixture();
-  fixture.addWorker(A, 1, "paused");
+  fixture.addWorker(A, 1, "init");
   fixture.client(ALICE, updateGraph([["x"]]));
   const ts = fixture.state.tasks.get("x" as Key);
   const reason = (restrictions: readonly string[] | null, resources: Record<string, number> | null) => {
