@@ -45,6 +45,7 @@ export type {
   SortOptions,
   UnpivotOptions,
 } from "./table/options.ts";
+export type { ColumnOf, Columns } from "./table/columnar.ts";
 export {
   fromBag,
   readCsv,
@@ -64,5 +65,6 @@ export {
   type SqlTable,
   type SqlValue,
 } from "./table/sql.ts";
+export type { ColumnStatistics } from "./table/summaries.ts";
 export { type PersistedTable, type Row, Table } from "./table/table.ts";
 export type { Direction, JoinKind } from "./table/tasks/common/contract.ts";

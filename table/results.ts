@@ -10,9 +10,18 @@ import type { Schema } from "./tasks/common/contract.ts";
 
 /** Returns all rows of a stage. */
 export async function allRows(stages: Stages, stage: Stage): Promise<unknown[]> {
-  const outputs = stages.job.run(stages.passes<Output<unknown[]>>(stage, "rows", { kind: "rows" }));
+  return (await outputsOf<unknown[]>(stages, stage, "rows")).flat();
+}
+
+/** Returns the rows of each partition of a stage, in the form that an end of this kind gives them. */
+export async function outputsOf<T>(
+  stages: Stages,
+  stage: Stage,
+  kind: "rows" | "columns" | "arrow",
+): Promise<T[]> {
+  const outputs = stages.job.run(stages.passes<Output<T>>(stage, kind, { kind }));
   stages.job.release(stage.owned);
-  return (await outputs).flatMap((output) => stages.job.valueOf(output));
+  return (await outputs).map((output) => stages.job.valueOf(output));
 }
 
 /** Yields the rows of each partition in order, and computes up to `ahead` of them in advance. */

@@ -14,12 +14,14 @@ import type { WriteCsvOptions, WriteOptions, WriteTextOptions } from "../formats
 import type { ParquetColumns, ParquetType, ParquetValue } from "../formats/common/parquet_columns.ts";
 import { sinkOf } from "../formats/options.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, type Validator } from "../internal/options/validators.ts";
+import { showAs } from "../internal/inspect.ts";
+import { FUNCTION, type Validator, whole } from "../internal/options/validators.ts";
 import { adviseAgainstSending } from "../protocol/values/clone/error_hints.ts";
 import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import type { Expressions, JoinKeys, Key, SortOrder } from "./arguments.ts";
 import { bagOf } from "./bags.ts";
 import { lastStage } from "./build.ts";
+import { allColumns, arrowStream, type Columns } from "./columnar.ts";
 import { explanationOf } from "./explanation.ts";
 import * as operators from "./operators.ts";
 import type {
@@ -36,8 +38,10 @@ import type {
 } from "./options.ts";
 import { pivot } from "./pivot.ts";
 import { type CheckedQuery, checkQuery, type Plan } from "./plans.ts";
+import { mediaOf, outlineOf, type Preview, PREVIEW_ROWS, previewOf, printPreview } from "./preview.ts";
 import { allRows, partitionRows, writerOf } from "./results.ts";
 import { type Expression, Sql } from "./sql.ts";
+import { statisticsPlan, valueCountsPlan } from "./summaries.ts";
 import { storeResult } from "./stored.ts";
 import type { Derived, Step, Use } from "./tasks/common/contract.ts";
 
@@ -92,6 +96,12 @@ export class Table implements AsyncIterable<Row> {
       return new Table(submitter, { inputs: [], ...plan, pure });
     };
     planOf = (table) => table.#plan;
+    showAs(this.prototype, (table) => outlineOf(table.#plan));
+    Object.defineProperty(this.prototype, Symbol.for("Jupyter.display"), {
+      async value(this: Table) {
+        return mediaOf(await this.#preview(PREVIEW_ROWS, {}));
+      },
+    });
   }
 
   /** Tells a Table from other objects. */
@@ -318,6 +328,22 @@ export class Table implements AsyncIterable<Row> {
     return this.#with(operators.compared("except", this.#plan, other.#plan, options));
   }
 
+  /**
+   * Gives a row of statistics for each column: its name, type, counts, extremes, mean, standard deviation and
+   * quartiles. None is an estimate; for that, a job reads the columns of numbers three times.
+   */
+  describe(): Table {
+    return this.#with(statisticsPlan(this.#plan));
+  }
+
+  /**
+   * Gives a row for each value of some columns, `NULL` included, with the number of its rows as `count`. The
+   * most frequent come first, and equally frequent ones in ascending order.
+   */
+  valueCounts(...columns: readonly string[]): Table {
+    return this.#with(valueCountsPlan(this.#plan, columns));
+  }
+
   /** Returns a Bag of the rows, in their order. `T` is not checked against them. */
   toBag<T = Row>(): Bag<T> {
     return bagOf(this.#submitter, this.#plan);
@@ -362,6 +388,39 @@ export class Table implements AsyncIterable<Row> {
   /** Returns all rows. They must fit into this program's memory. `T` is not checked against them. */
   async toArray<T = Row>(options: JobOptions = {}): Promise<T[]> {
     return await this.#rows("toArray", options) as T[];
+  }
+
+  /** Returns `count` rows, as `limit(count).toArray()` does. Default: 10. */
+  async head(count: number = PREVIEW_ROWS, options: JobOptions = {}): Promise<Row[]> {
+    checkArgument("Table.head", "count", count, whole(0));
+    return await this.limit(count).#rows("head", options);
+  }
+
+  /**
+   * Prints `count` rows under the names and types of the columns, as an aligned table, or in Jupyter as HTML.
+   * It reads as little as `limit` does, and cuts values after 48 characters. Default: 10.
+   */
+  async show(count: number = PREVIEW_ROWS, options: JobOptions = {}): Promise<void> {
+    checkArgument("Table.show", "count", count, whole(0));
+    await printPreview(await this.#preview(count, options));
+  }
+
+  /**
+   * Returns all values of each column, by its name. They are those of `toArray`, but numbers are in a
+   * `Float64Array` and `bigint`s in a `BigInt64Array`, unless one is `NULL` or needs more than 64 bits.
+   */
+  async toColumns(options: JobOptions = {}): Promise<Columns<Row>> {
+    return await this.#run("toColumns", options, AS_OBJECTS, allColumns);
+  }
+
+  /**
+   * Returns all rows in Arrow's IPC streaming format, for `tableFromIPC` of `apache-arrow` or for
+   * `pyarrow.ipc.open_stream`. Workers download the npm package `@uwdata/flechette` at the first call.
+   *
+   * @throws {TypeError} If Arrow can't hold a type or a value exactly.
+   */
+  toArrow(options: JobOptions = {}): Promise<Uint8Array<ArrayBuffer>> {
+    return this.#run("toArrow", options, { kind: "arrow" }, arrowStream);
   }
 
   /** Yields the rows, and fetches one partition at a time. Leaving the loop cancels the job. */
@@ -411,6 +470,11 @@ export class Table implements AsyncIterable<Row> {
       AS_OBJECTS,
       async (query) => await allRows(query.stages, await lastStage(query)) as Row[],
     );
+  }
+
+  #preview(count: number, options: JobOptions): Promise<Preview> {
+    const first = this.limit(Math.min(count + 1, Number.MAX_SAFE_INTEGER));
+    return first.#run("show", options, AS_TABLE, (query) => previewOf(query, count));
   }
 
   async #write(

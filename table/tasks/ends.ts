@@ -42,6 +42,16 @@ export async function endPass(
       const rows = (await Array.fromAsync(rowsIn(session, await storeQuery(session, query), formOf))).flat();
       return output(rows, rows.length);
     }
+    case "columns": {
+      const { columnsIn } = await import("./engine/columns.ts");
+      const columns = await columnsIn(session, await storeQuery(session, query), formOf);
+      return output(columns, columns[0]?.length ?? 0);
+    }
+    case "arrow": {
+      const { arrowPartOf } = await import("./engine/arrow_stream.ts");
+      const part = await arrowPartOf(session, await storeQuery(session, query));
+      return output(part, part.rows);
+    }
     case "piece":
     case "divide":
       return await writePieces(

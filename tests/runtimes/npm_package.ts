@@ -7,6 +7,7 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
+import { FLECHETTE } from "../../table/tasks/engine/flechette.ts";
 import { checkoutFiles, readManifest, root } from "../../tools/common/package.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { installedRuntimes, mustRun } from "../support/runtimes/installed.ts";
@@ -102,7 +103,7 @@ Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, fro
   assertEquals(stdout, `[["Oslo",3]]\n`, stderr);
 });
 
-Deno.test("A Table of the npm package runs from Node, once its optional peer is installed", async () => {
+Deno.test("A Table of the npm package runs from Node, once its optional peer is installed", async (t) => {
   await Deno.writeTextFile(`${fromGit}/amounts.csv`, "amount\n1\n2\n");
   await Deno.writeTextFile(
     `${fromGit}/table.js`,
@@ -121,6 +122,40 @@ Deno.test("A Table of the npm package runs from Node, once its optional peer is 
   await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", peer);
   const { stdout, stderr } = await run();
   assertEquals(stdout, `[{"total":6}]\n`, stderr);
+
+  await t.step("and Node and Bun get its columns, its Arrow and its first rows", async () => {
+    await mustRun(
+      fromGit,
+      "npm",
+      "install",
+      "--no-audit",
+      "--no-fund",
+      `${FLECHETTE.name}@${FLECHETTE.version}`,
+    );
+    await Deno.writeTextFile(
+      `${fromGit}/columns.js`,
+      `import { Client } from "@dask/distributed";
+      import { query } from "@dask/distributed/table";
+      import { tableFromIPC } from "${FLECHETTE.name}";
+      await using client = await Client.connect();
+      const table = query(client, "select 9223372036854775807 - i as id, i / 2 as half from range(2) t(i)");
+      const { id, half } = await table.toColumns();
+      console.log(id.constructor.name, id.join(), half.constructor.name, half.join());
+      console.log(tableFromIPC(await table.toArrow(), { useBigInt: true }).toColumns().id.join());
+      console.log(table);
+      await table.select("half").show(1);`,
+    );
+    const ids = "9223372036854775807,9223372036854775806";
+    for (const program of [node, bun]) {
+      const { stdout, stderr } = await runToEnd({ command: [program, "columns.js"], cwd: fromGit, env });
+      assertEquals(stdout.split("\n"), [
+        `BigInt64Array ${ids} Float64Array 0,0.5`,
+        ids,
+        "Table { steps: query, rows: call show() or toArray() }",
+        ...["  half", "DOUBLE", "──────", "   0.0", "(1 row shown; there are more)", ""],
+      ], stderr);
+    }
+  });
 });
 
 Deno.test("A Bag of the npm package uses CSV and Parquet in a sandbox without npm", async () => {

@@ -6,6 +6,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { existsSync } from "node:fs";
 import packageJson from "../../package.json" with { type: "json" };
 import { DUCKDB } from "../../table/tasks/engine/duckdb.ts";
+import { FLECHETTE } from "../../table/tasks/engine/flechette.ts";
 import { checkoutPackages } from "../../tools/release/jsr_package.ts";
 import { blocksOf } from "../support/docs/markdown.ts";
 import { Folder } from "../support/files/files.ts";
@@ -15,6 +16,7 @@ import { openReference } from "../support/table/reference.ts";
 
 const read = (path: string) => Deno.readTextFileSync(new URL(`../../${path}`, import.meta.url));
 const SPECIFIER = `npm:${DUCKDB.name}@${DUCKDB.version}`;
+const ARROW_SPECIFIER = `npm:${FLECHETTE.name}@${FLECHETTE.version}`;
 
 const program = (end: string, cluster = "{ nWorkers: 1, processes: false }") => `
 import { LocalCluster } from "jsr:@dask/distributed";
@@ -26,10 +28,15 @@ const bag = from(client, [{ n: 1 }, { n: 2 }]);
 const table = fromBag(bag, { n: "number" }).derive("m", "number", ["n"], (n) => n + 1).filter("m > 2");
 console.log(await ${end}.catch((error) => error.message));`;
 
-Deno.test("DuckDB is no dependency of the package, and has one version", () => {
-  for (const path of ["deno.json", "deno.lock"]) assert(!read(path).includes("duckdb"), path);
-  assertEquals(packageJson.peerDependencies, { [DUCKDB.name]: DUCKDB.version });
-  assertStringIncludes(read("docs/table.md"), SPECIFIER);
+Deno.test("DuckDB and Flechette are no dependencies of the package, and have one version each", () => {
+  for (const path of ["deno.json", "deno.lock"]) assert(!/duckdb|flechette/.test(read(path)), path);
+  assertEquals(packageJson.peerDependencies, {
+    [DUCKDB.name]: DUCKDB.version,
+    [FLECHETTE.name]: FLECHETTE.version,
+  });
+  for (const specifier of [SPECIFIER, ARROW_SPECIFIER]) {
+    assertStringIncludes(read("docs/table.md"), specifier);
+  }
 });
 
 Deno.test("A Table, with the package from a registry and an empty cache", async (t) => {
@@ -47,16 +54,16 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
   };
   const run = (text: string, ...flags: string[]) =>
     deno("run", "--no-prompt", ...flags, folder.file("main.js", text));
-  const hasDuckDb = () =>
+  const has = (scope: string) =>
     Deno.readDirSync(`${env.DENO_DIR}/npm`).some(({ name }) =>
-      existsSync(`${env.DENO_DIR}/npm/${name}/@duckdb`)
+      existsSync(`${env.DENO_DIR}/npm/${name}/${scope}`)
     );
   const BASIC = ["--allow-net", "--allow-read", "--allow-sys"];
 
   await t.step("downloads nothing until it runs, and names a missing permission", async () => {
     assertEquals(await run(program("bag.count()"), "-A"), "2");
     assertMatch(await run(program("table.count()"), ...BASIC), /^A Table runs DuckDB.*--allow-ffi/);
-    assert(!hasDuckDb());
+    assert(!has("@duckdb"));
   });
 
   await t.step("runs offline after the documented command", async () => {
@@ -65,12 +72,20 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       `deno cache ${SPECIFIER}`,
     );
     await deno("cache", SPECIFIER);
-    assert(hasDuckDb());
+    assert(has("@duckdb"));
     assertEquals(await run(program("table.count()"), "-A", "--cached-only"), "1");
     assertMatch(
       await run(program("table.count()"), ...BASIC, "--allow-ffi"),
       /^A Table needs a temporary folder.*--allow-write/,
     );
+  });
+
+  await t.step("downloads the library for Arrow only for toArrow", async () => {
+    assert(!has("@uwdata"));
+    const toArrow = program("table.toArrow().then((bytes) => bytes.constructor.name)");
+    assertStringIncludes(await run(toArrow, "-A", "--cached-only"), `deno cache ${ARROW_SPECIFIER}`);
+    assertEquals(await run(toArrow, ...BASIC, "--allow-ffi", "--allow-write"), "Uint8Array");
+    assert(has("@uwdata"));
   });
 
   await t.step("runs in task processes, but not in their sandbox", async () => {

@@ -4,7 +4,7 @@
  *
  * The package installs without JSR: `dist/vendor/` has all that it imports. Its one dependency is `deno`,
  * which is optional because Deno ignores optional dependencies. Any other kind would become a dependency of
- * this checkout too, and change `deno.lock`. Deno also ignores DuckDB, which is an optional peer.
+ * this checkout too, and change `deno.lock`. Deno also ignores optional peers, such as DuckDB.
  */
 
 import { createRequire, isBuiltin } from "node:module";

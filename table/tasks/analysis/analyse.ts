@@ -10,8 +10,10 @@ import { quoted } from "../../../formats/common/reader.ts";
 import type { Analysis, Operator, Query, QueryNode, Schema, Step, Use } from "../common/contract.ts";
 import { NOW, typeHas } from "../common/sql_text.ts";
 import type { Type } from "../engine/duckdb.ts";
+import { loadFlechette } from "../engine/flechette.ts";
 import { Memo } from "../engine/memo.ts";
 import { QueryError, type Session, withSession } from "../engine/session.ts";
+import { toArrow } from "../engine/to_arrow.ts";
 import { toJavaScript } from "../engine/to_javascript.ts";
 import { Catalog } from "../statements/catalog.ts";
 import { type Filtered, newRelation, type Relation, stepsOf } from "../statements/relations.ts";
@@ -26,6 +28,7 @@ import { checkSort, distinctOn, sampled } from "./ordering.ts";
 import { checkAggregate, checkDerive, checkFilter, checkSelect, checkWindow } from "./projections.ts";
 import { checkCells, checkDrop, checkExplode, checkRename, checkSpread, checkUnpivot } from "./reshaping.ts";
 import { checkFiles, type Reader } from "./sources.ts";
+import { statisticsOf } from "./statistics.ts";
 
 /** The types whose values DuckDB would change in a Parquet file, or that other programs could not read. */
 const NOT_IN_PARQUET = /\b(?:INTERVAL|UNION|TUPLE|BIT|BIGNUM|TIME WITH TIME ZONE)\b/;
@@ -126,6 +129,8 @@ async function operandOf(
       return { relation: await checkGiven(catalog, operator, method), forms: operator.forms ?? [] };
     case "query":
       return { relation: await checkStatement(catalog, operator, relations), forms: [] };
+    case "describe":
+      return { relation: await checkStatement(catalog, statisticsOf(input), relations), forms: [] };
     case "derive":
       return await checkDerive(session, operator, first, node);
     case "filter":
@@ -213,6 +218,9 @@ async function checkUse(session: Session, use: Use, schema: Schema): Promise<voi
     if (column) {
       throw new Refusal(`Parquet can't hold the type ${column.type} of ${quoted(column.name)}. Cast it`);
     }
+  } else if (use.kind === "arrow") {
+    const [arrow, types] = [await loadFlechette(), await session.typesOf(schema.map(({ type }) => type))];
+    schema.forEach(({ name }, i) => toArrow(session.duckdb, arrow, name, types[i] as Type));
   } else if (use.kind !== "table") {
     const types = await session.typesOf(schema.map(({ type }) => type));
     const form = use.kind === "files" ? "text" : "values";

@@ -107,6 +107,7 @@ export type Operator =
     readonly seed: number;
   }
   | { readonly kind: "concat" }
+  | { readonly kind: "describe" }
   | { readonly kind: "intersect" | "except"; readonly all: boolean }
   /** `tables` has the folded name of each input, and then those of the Tables that it does not read. */
   | { readonly kind: "query"; readonly statement: Formula; readonly tables: readonly string[] };
@@ -124,7 +125,7 @@ export interface QueryNode {
 
 /** What becomes of the rows of a query. Each use allows other types. */
 export type Use =
-  | { readonly kind: "table" | "javascript" }
+  | { readonly kind: "table" | "javascript" | "arrow" }
   | { readonly kind: "files"; readonly format: string; readonly partitionBy: readonly string[] };
 
 /** A query to check. Its last node is its result. */
@@ -290,12 +291,21 @@ export type InputData = readonly (Piece | RangeOf<Piece> | Pack | BagPiece | Sta
 /** What a pass does with its rows, and so the type of its result. */
 export type End =
   | { readonly kind: "rows" } // an Output of an array
+  | { readonly kind: "columns" | "arrow" } // an Output of the ColumnArray of each column; of an ArrowPart
   | { readonly kind: "piece" | "bag" } // a Piece; a piece of a Bag
   /** A Piece with a part for each range between `bounds`, by the column `TARGET`. */
   | { readonly kind: "divide" }
   /** An Output of a Part. For a single file, it only stores the rows, which `merge` then writes. */
   | { readonly kind: "write"; readonly destination: Destination }
   | { readonly kind: "merge"; readonly destination: Destination }; // a Part
+
+/** The rows of a partition in Arrow's IPC format. A stream is one `schema`, all `batches`, and one `end`. */
+export interface ArrowPart {
+  readonly schema: Uint8Array;
+  readonly batches: readonly Uint8Array[];
+  readonly end: Uint8Array;
+  readonly rows: number;
+}
 
 /** The work of a task. */
 export interface Pass {

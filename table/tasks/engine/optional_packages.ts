@@ -1,6 +1,6 @@
 /**
  * Imports the npm packages that only some programs need. Deno downloads every package in a module graph, also
- * those imported for their types. So their specifiers are computed, and their APIs are declared in this folder.
+ * those imported for their types. So their specifiers are computed, and their APIs declared in this folder.
  */
 
 import { messageOf } from "../../../internal/errors.ts";
