@@ -2,7 +2,7 @@
  * Compares Tables with Dask DataFrame and with DuckDB alone, on two cores each, and checks that their results
  * are equal. Each measurement follows a run of the same job.
  *
- * `deno task bench table [--rounds N] [--only JOB,…] [--data FOLDER] [--no-dask] [--write]`
+ * `deno task bench table [--rounds N] [--only JOB,…] [--rows N] [--data FOLDER] [--no-dask] [--write]`
  */
 
 import { existsSync } from "node:fs";
@@ -17,25 +17,30 @@ import { pythonWithDask } from "../../tools/setup/python.ts";
 import { writeSales } from "../bag/data.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { quantile, WRITE_FLAG, writeSection } from "../report.ts";
+import { verbJobs, writeVerbData } from "./verbs.ts";
 
 const ROWS = 4_000_000;
+/** The rows of the small input of the verbs. */
+const FEW_ROWS = 1000;
 const URL_TEXT = "'https://' || city || '.example/p/' || id || '?q=' || amount";
 const columns = { city: "string", amount: "number" } as const;
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Measured rounds of each job [3]" },
-  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet and url" },
+  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, url, verbs, or a verb" },
+  rows: { type: "string", value: "N", help: "Rows of the large input of the verbs [1000000]" },
   data: { type: "string", value: "FOLDER", help: "An absolute path at which to keep the data between runs" },
   dask: { type: "boolean", help: "Measure Dask too [on]" },
   write: WRITE_FLAG,
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+const sizes = [FEW_ROWS, wholeNumber("rows", text["rows"] ?? "1000000", FEW_ROWS, 1e9)];
+const only = text["only"]?.split(",");
 
 await using certificates = await makeCertificates();
 const folder = text["data"] ?? `${certificates.folder}/data`;
 using duckdb = await openReference(2);
 duckdb.define("host_of", hostOf);
-if (!existsSync(`${folder}/sales.parquet`)) await writeData();
 
 const python = await pythonWithDask();
 const memory = { limit: "4GiB", folder: certificates.folder };
@@ -81,24 +86,67 @@ const JOBS: readonly (readonly [name: string, title: string, table: Table, query
   ],
 ];
 
-const lines = ["| job | Table | Dask DataFrame | DuckDB alone |", "|---|--:|--:|--:|"];
-for (const [name, title, table, query] of JOBS) {
-  if (text["only"]?.split(",").includes(name) === false) continue;
-  const here = await repeated(() => table.toArray());
-  const command = theirs &&
-    [...theirs.clientCommand("table/jobs.py"), name, folder, `${rounds + 1}`] as const;
-  const dask = command && name !== "url" ? await printedBy<Measured>({ command }) : undefined;
-  const cells = [dask, await repeated(() => duckdb.rows(query))].map((other) => {
-    if (other === undefined) return "";
-    assertSameRows(asJson(here.rows), asJson(other.rows), { isOrdered: true, message: name });
-    return `${medianOf(other).toFixed(2)} s (${(medianOf(other) / medianOf(here)).toFixed(2)}×)`;
-  });
-  lines.push(`| ${[title, `${medianOf(here).toFixed(2)} s`, ...cells].join(" | ")} |`);
-  printLine(lines.at(-1) ?? "");
-}
-if (on["write"] === true) {
+await measureSums();
+await measureVerbs();
+
+async function measureSums(): Promise<void> {
+  const jobs = JOBS.filter(([name]) => only?.includes(name) !== false);
+  if (jobs.length === 0) return;
+  if (!existsSync(`${folder}/sales.parquet`)) await writeData();
+  const lines = ["| job | Table | Dask DataFrame | DuckDB alone |", "|---|--:|--:|--:|"];
+  for (const [name, title, table, query] of jobs) {
+    const here = await repeated(() => table.toArray());
+    const [dask] = name === "url" ? [] : await onDask(folder, ROWS, [name]);
+    const cells = cellsOf(name, here, [dask, await repeated(() => duckdb.rows(query))]);
+    lines.push(`| ${[title, ...cells].join(" | ")} |`);
+    printLine(lines.at(-1) ?? "");
+  }
+  if (on["write"] !== true) return;
   const facts = `${DUCKDB.name} ${DUCKDB.version}. Rows of the sums: ${ROWS.toLocaleString("en")}.`;
   await writeSection("table", [`${facts} Rounds: ${rounds}.`, "", ...lines].join("\n"));
+}
+
+async function measureVerbs(): Promise<void> {
+  const cells = new Map<string, string[]>();
+  for (const rows of sizes) {
+    const data = `${folder}/verbs-${rows}`;
+    const jobs = Object.entries(verbJobs(client, data, rows))
+      .filter(([name]) => only === undefined || only.includes("verbs") || only.includes(name));
+    if (jobs.length === 0) return;
+    if (!existsSync(`${data}/rates.parquet`)) await writeVerbData(duckdb, data, rows);
+    const dask = await onDask(data, rows, jobs.map(([name]) => name));
+    for (const [i, [name, run]] of jobs.entries()) {
+      cells.set(name, [...cells.get(name) ?? [], ...cellsOf(name, await repeated(run), [dask[i]])]);
+    }
+  }
+  const report = [
+    `| method | ${sizes.map((rows) => `Table, ${rows.toLocaleString("en")} rows | Dask`).join(" | ")} |`,
+    "|---|--:|--:|--:|--:|",
+    ...Array.from(cells, ([name, own]) => `| ${[name, ...own].join(" | ")} |`),
+  ].join("\n");
+  printLine(report);
+  if (on["write"] === true) await writeSection("table-verbs", `Rounds: ${rounds}.\n\n${report}`);
+}
+
+/** Measures some jobs of `jobs.py` in one client. With `--no-dask`, it returns none. */
+async function onDask(data: string, rows: number, names: readonly string[]): Promise<Measured[]> {
+  if (theirs === undefined) return [];
+  return await printedBy<Measured[]>({
+    command: [...theirs.clientCommand("table/jobs.py"), data, `${rows}`, `${rounds + 1}`, ...names],
+  });
+}
+
+/** Checks that other systems have the Table's rows, and returns its time and theirs. */
+function cellsOf(name: string, here: Measured, others: readonly (Measured | undefined)[]): string[] {
+  const timeOf = (measured: Measured) => `${medianOf(measured).toFixed(2)} s`;
+  return [
+    timeOf(here),
+    ...others.map((other) => {
+      if (other === undefined) return "";
+      assertSameRows(asJson(here.rows), asJson(other.rows), { isOrdered: true, message: name });
+      return `${timeOf(other)} (${(medianOf(other) / medianOf(here)).toFixed(2)}×)`;
+    }),
+  ];
 }
 
 interface Measured {
