@@ -151,9 +151,28 @@ Deno.test("A Table hands on its columns", async (t) => {
     ]);
   });
 
+  await t.step("toColumns gives short texts, very long ones and JSON, beside a column rowid", async () => {
+    const table = query(
+      client,
+      `select -i as rowid, 'null"\\' || chr(i::integer) as short, repeat(i::varchar, 3000000) as long,
+        null::varchar as none, json_array(i) as json from range(3) t(i)`,
+    );
+    const { long, ...others } = await table.toColumns();
+    assertEquals(others, {
+      rowid: BigInt64Array.of(0n, -1n, -2n),
+      short: ['null"\\\0', 'null"\\\x01', 'null"\\\x02'],
+      none: [null, null, null],
+      json: [[0], [1], [2]],
+    });
+    assert(`${long}` === [0, 1, 2].map((i) => `${i}`.repeat(3_000_000)).join());
+  });
+
   await t.step("toColumns refuses what it would round", async () => {
     await assertRejects(() => one(MORE.micros.replace("id", "1")).toColumns(), Error, "only milliseconds");
     await assertRejects(() => one("0.12345678901234567891").toColumns(), Error, "would be rounded");
+    for (const value of ["(1, 2)", "{__proto__: 1}"]) {
+      await assertRejects(() => one(value).toColumns(), TypeError, "has a tuple, or a struct");
+    }
     await assertRejects(() => one("'1'::bit").toColumns(), TypeError, "Table.toColumns: The column");
   });
 

@@ -2,14 +2,12 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { ArrowPart } from "../common/contract.ts";
-import type { Chunk, Type } from "./duckdb.ts";
+import { batchesIn } from "./column_batches.ts";
+import type { Type } from "./duckdb.ts";
 import { loadFlechette } from "./flechette.ts";
-import { chunksIn } from "./rows.ts";
 import type { Session } from "./session.ts";
 import { toArrow } from "./to_arrow.ts";
 
-/** A record batch has up to this many chunks, which are 65,536 rows. */
-const CHUNKS_PER_BATCH = 32;
 /** A stream is a schema, record batches, and a marker of this length. */
 const END_BYTES = 8;
 
@@ -21,16 +19,13 @@ export async function arrowPartOf(session: Session, table: string): Promise<Arro
     name,
     ...toArrow(session.duckdb, arrow, name, types[i] as Type),
   }));
-  const streamOf = (chunks: readonly Chunk[]): Uint8Array => {
-    const encoded = columns.map(({ name, type, convert }, c) => {
-      const visit = (add: (value: unknown) => void) => {
-        for (const chunk of chunks) {
-          const vector = chunk.getColumnVector(c);
-          for (let i = 0, { rowCount } = chunk; i < rowCount; i++) add(convert(vector.getItem(i))); // hot
-        }
-      };
-      return [name, arrow.columnFromValues(visit, type)] as const;
-    });
+  const streamOf = (batch: readonly unknown[][]): Uint8Array => {
+    const encoded = columns.map(({ name, type, convert }, i) =>
+      [
+        name,
+        arrow.columnFromValues((add) => batch[i]?.forEach((value) => add(convert(value))), type),
+      ] as const
+    );
     const stream = arrow.tableToIPC(arrow.tableFromColumns(encoded), { format: "stream" });
     assert(stream.length < 2 ** 31, "A record batch is too large for Arrow's offsets of 32 bits");
     return stream;
@@ -38,13 +33,11 @@ export async function arrowPartOf(session: Session, table: string): Promise<Arro
 
   const empty = streamOf([]);
   const [schema, end] = [empty.slice(0, -END_BYTES), empty.slice(-END_BYTES)];
-  const [batches, pending] = [[] as Uint8Array[], [] as Chunk[]];
-  const flush = () => batches.push(streamOf(pending.splice(0)).slice(schema.length, -END_BYTES));
+  const batches: Uint8Array[] = [];
   let rows = 0;
-  for await (const chunk of chunksIn(session, table)) {
-    rows += chunk.rowCount;
-    if (pending.push(chunk) === CHUNKS_PER_BATCH) flush();
+  for await (const batch of batchesIn(session, table, types)) {
+    rows += batch[0]?.length ?? 0;
+    batches.push(streamOf(batch).slice(schema.length, -END_BYTES));
   }
-  if (pending.length > 0) flush();
   return { schema, batches, end, rows };
 }

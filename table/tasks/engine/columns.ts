@@ -1,8 +1,8 @@
 /** Reads one of DuckDB's tables as an array for each column. */
 
 import { type ColumnArray, joinedArrays } from "../common/column_arrays.ts";
+import { batchesIn } from "./column_batches.ts";
 import type { Type } from "./duckdb.ts";
-import { chunksIn } from "./rows.ts";
 import type { Session } from "./session.ts";
 import { type Form, toJavaScript } from "./to_javascript.ts";
 
@@ -23,12 +23,8 @@ export async function columnsIn(
     const kind = typeof form === "string" ? duckdb.DuckDBTypeId[type.typeId] ?? "" : form.kind;
     return { kind, convert: toJavaScript(duckdb, name, type, form), parts: [packed(kind, [])] };
   });
-  for await (const chunk of chunksIn(session, table)) {
-    columns.forEach(({ kind, convert, parts }, c) => {
-      const [vector, values] = [chunk.getColumnVector(c), new Array<unknown>(chunk.rowCount)];
-      for (let i = 0; i < values.length; i++) values[i] = convert(vector.getItem(i)); // hot: per value
-      parts.push(packed(kind, values));
-    });
+  for await (const batch of batchesIn(session, table, types)) {
+    columns.forEach(({ kind, convert, parts }, i) => parts.push(packed(kind, batch[i]?.map(convert) ?? [])));
   }
   return columns.map(({ parts }) => joinedArrays(parts));
 }

@@ -5,7 +5,7 @@ import { wrongArgument } from "../../../internal/errors.ts";
 import { DECIMAL_DIGITS_MAX } from "../common/sql_text.ts";
 import type { DuckDb, Type } from "./duckdb.ts";
 import type { ArrowType, Flechette } from "./flechette.ts";
-import type { Convert } from "./to_javascript.ts";
+import { type Convert, hasReadableFields } from "./to_javascript.ts";
 
 /** How the values of a column, or of a part of one, go into Arrow. */
 export interface ArrowForm {
@@ -107,8 +107,7 @@ export function toArrow(duckdb: DuckDb, arrow: Flechette, column: string, sqlTyp
     }
     case "STRUCT": {
       const { entryNames, entryTypes } = sqlType;
-      // DuckDB's binding loses the values of such fields. Those of a tuple have no names.
-      if (entryNames.includes("__proto__") || entryNames.includes("")) break;
+      if (!hasReadableFields(sqlType)) break;
       const fields = entryNames.map((name, i) => ({ name, ...part(entryTypes[i] as Type) }));
       return form(
         arrow.struct(fields.map(({ name, type }) => arrow.field(name, type))),

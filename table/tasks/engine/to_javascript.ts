@@ -117,6 +117,7 @@ function presentConverter(
       return ({ items }: { items: unknown[] }) => items.map(convert);
     }
     case "STRUCT": {
+      if (!hasReadableFields(type)) refuse("a tuple, or a struct with the field __proto__");
       const forms = declared?.kind === "struct" ? declared.fields : [];
       const fields = type.entryNames.map((name, i) => (
         { name, convert: part(type.entryTypes[i] as Type, columnOf(forms, name)?.type) }
@@ -132,6 +133,11 @@ function presentConverter(
     default:
       return refuse(`the type ${type}, which has no form in JavaScript`);
   }
+}
+
+/** Whether the binding gives all values of a struct. It takes a tuple for one whose fields have no names. */
+export function hasReadableFields({ entryNames }: Type): boolean {
+  return !entryNames.includes("") && !entryNames.includes("__proto__");
 }
 
 function keyText(key: unknown): string {
