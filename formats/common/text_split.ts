@@ -36,6 +36,8 @@ export class TextSplit {
   readonly #onSkip: ((row: SkippedRow) => void) | undefined;
   /** Offset of the split's first record in the content. */
   #start = 0;
+  /** Number of bytes that have been read. */
+  #size = 0;
   #linesBefore: Promise<number> | undefined;
   #origin: Origin | undefined;
 
@@ -83,6 +85,7 @@ export class TextSplit {
     let unfinishedSize = 0;
     let left = this.#split.sampleSize ?? Infinity;
     for await (const chunk of this.#bytes()) {
+      this.#size += chunk.length;
       for (let rest = asBuffer(chunk); rest.length > 0;) {
         const slice = rest.subarray(0, step);
         // An unfinished line is completed on its own, so that only one line is ever copied.
@@ -100,6 +103,16 @@ export class TextSplit {
       }
     }
     if (unfinishedSize > 0) yield convert(Buffer.concat([...unfinished, Buffer.of(code)]));
+  }
+
+  /** Whether `test` accepts all of the file after the split, which has been read. It gets bytes as text. */
+  async isFollowedOnlyBy(test: (text: string) => boolean): Promise<boolean> {
+    const [{ file, end }, start] = [this.#split, this.#start + this.#size];
+    if (isSeekable(file, this.#layout) ? start >= file.size : end === Infinity) return true;
+    for await (const chunk of contentOf(this.#storage, { ...this.#split, start, end: Infinity })) {
+      if (!test(asBuffer(chunk).toString("latin1"))) return false;
+    }
+    return true;
   }
 
   /** Gives rows their places. `lineOf` returns the line of a row, counted from 0 within the split. */

@@ -20,6 +20,7 @@ import { type BoundaryFinder, cutText, invalidText, TextSplit } from "../common/
 
 /** To find where a sample begins, quoted fields are taken to be shorter. A proof may read megabytes. */
 const SAMPLE_RECORD_BYTES = 8192;
+const EMPTY_BATCH_ROWS = 4096;
 
 /** Reads CSV files with a header, or with the names in the option `header`. */
 export const csvReader: Reader = {
@@ -58,6 +59,9 @@ export const csvReader: Reader = {
     /** A record whose quoted field continues in the next piece, and the line on which it begins. */
     let open = "";
     let openLine = 0;
+    // Spreadsheets leave empty rows at the end of a file. So these wait for a row that has a value.
+    const dropsLastRows = split.options.inferTypes === true && !layout.isOwn;
+    let waiting = 0;
     for await (const piece of input.pieces()) {
       if (open === "") openLine = input.line;
       else {
@@ -72,20 +76,29 @@ export const csvReader: Reader = {
         }
       }
       const text = open + piece;
-      const { rows, starts, faults, end } = parser.parse(text);
+      const { rows, starts, faults, end, emptyRows } = parser.parse(text);
       let [line, counted] = [openLine, 0];
       for (const { position, reason, isFatal } of faults) {
         line += count(text.slice(counted, counted = position), newline);
         if (isFatal) throw await input.fault(line, reason);
         await input.badRow(line, reason);
       }
+      if (dropsLastRows) {
+        rows.length -= emptyRows;
+        if (rows.length > 0) yield* parser.emptyRows(waiting);
+        waiting = (rows.length > 0 ? 0 : waiting) + emptyRows;
+      }
       yield input.located(rows, lineFinder(text, starts, openLine, newline));
       input.line += count(piece, newline);
       open = text.slice(end);
       openLine = input.line - count(open, newline);
     }
+    if (split.sampleSize !== undefined) return;
+    if (waiting > 0 && !await input.isFollowedOnlyBy((text) => syntax.isBlank(text))) {
+      yield* parser.emptyRows(waiting);
+    }
     // This check also proves that the next split begins at a record boundary.
-    if (open !== "" && split.sampleSize === undefined) {
+    if (open !== "") {
       const reason =
         `a quote is not closed within ${maxRecordSize} bytes (maxRecordSize), or before the file ends.${QUOTE_ADVICE}`;
       throw await input.fault(openLine, reason);
@@ -140,6 +153,8 @@ interface Parsed {
   /** The position of each row in the text. */
   readonly starts: number[];
   readonly faults: Fault[];
+  /** How many of the last rows have only empty fields. */
+  emptyRows: number;
   /** Where the complete records end. */
   end: number;
 }
@@ -182,12 +197,19 @@ class RecordParser {
 
   /** Parses the complete records of `text`, which begins with a record and ends with a newline. */
   parse(text: string): Parsed {
-    const parsed: Parsed = { rows: [], starts: [], faults: [], end: 0 };
+    const parsed: Parsed = { rows: [], starts: [], faults: [], emptyRows: 0, end: 0 };
     const isIntact = text.isWellFormed(); // see `TextSplit.pieces`
     while (
       parsed.end < text.length && (isIntact && this.#parseRun(text, parsed) || this.#parseOne(text, parsed))
     );
     return parsed;
+  }
+
+  /** Yields this many rows of nulls, in batches. */
+  *emptyRows(count: number): Generator<unknown[]> {
+    for (let left = count; left > 0; left -= EMPTY_BATCH_ROWS) {
+      yield Array.from({ length: Math.min(left, EMPTY_BATCH_ROWS) }, () => ({ ...this.#template }));
+    }
   }
 
   #parseRun(text: string, parsed: Parsed): boolean {
@@ -215,14 +237,15 @@ class RecordParser {
     const record = text.slice(position, parsed.end = end);
     if (this.#syntax.isComment(record) || /^\cZ\s*$/.test(record)) return true; // DOS ends files with Ctrl-Z
     const fields = this.#syntax.fieldsOf(record);
-    if (this.#syntax.isBlank(record) && !(this.#keepsEmptyRows && fields?.length === width)) return true;
+    const isBlank = this.#syntax.isBlank(record);
+    if (isBlank && !(this.#keepsEmptyRows && fields?.length === width)) return true;
     if (this.#isInDoubt(text, position, end, parsed)) return true;
     while (this.#options.shortRows === "pad" && fields !== undefined && fields.length < width) {
       fields.push("");
     }
     if (!record.isWellFormed()) {
       parsed.faults.push({ position, reason: invalidText(this.#layout), isFatal: false });
-    } else if (fields?.length === width) this.#add(fields, position, parsed);
+    } else if (fields?.length === width) this.#add(fields, position, parsed, isBlank);
     else {
       const reason = fields === undefined
         ? `the row has a misplaced quote or line break. Inside quotes, a quote must be written as "".${QUOTE_ADVICE}`
@@ -256,7 +279,8 @@ class RecordParser {
       fields.every((field, index) => field.trim() === (header[index] ?? ""));
   }
 
-  #add(fields: readonly string[], position: number, { rows, starts, faults }: Parsed): void {
+  #add(fields: readonly string[], position: number, parsed: Parsed, isBlank = false): void {
+    const { rows, starts, faults } = parsed;
     if (this.#isHeader(fields)) {
       return void faults.push({ position, reason: "the row repeats the header.", isFatal: false });
     }
@@ -281,6 +305,7 @@ class RecordParser {
     }
     rows.push(row);
     starts.push(position);
+    parsed.emptyRows = isBlank ? parsed.emptyRows + 1 : 0;
   }
 }
 

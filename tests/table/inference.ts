@@ -210,12 +210,27 @@ Deno.test("A Table infers types", async (t) => {
 
   await t.step("with the decimal separator of each file", async () => {
     folder.file("locales/a.csv", ",net\n0,1.5\n");
-    folder.file("locales/b.csv", "\ufeff;Net\r\n1;1.234,5\r\n2;1.250\r\n;\r\n");
+    folder.file("locales/b.csv", "\ufeff;Net\r\n1;1.234,5\r\n2;1.250\r\n");
     assertEquals(await columnsOf(readCsv(client, `${folder.path}/locales`)), {
-      column0: ["BIGINT", "0", "1", "2", null],
-      net: ["DOUBLE", "1.5", "1234.5", "1250.0", null],
+      column0: ["BIGINT", "0", "1", "2"],
+      net: ["DOUBLE", "1.5", "1234.5", "1250.0"],
     });
   });
+
+  await t.step(
+    "and keeps rows of empty fields, but not those that a spreadsheet leaves at the end",
+    async () => {
+      const text = `a,b\r\n1,2\r\n${",\r\n".repeat(50)}3,4\r\n${",\r\n".repeat(50)}`;
+      for (const path of [file(text), folder.file("rows.csv.gz", gzipSync(text))]) {
+        for (const blockSize of [undefined, 40]) {
+          assertEquals(await readCsv(client, path, { blockSize }).count(), 52);
+        }
+      }
+      const written = `${folder.path}/nulls`;
+      await query(client, "from (values (1, 2), (null, null))").writeCsv(written);
+      assertEquals(await readCsv(client, written).count(), 2);
+    },
+  );
 
   await t.step("except for the columns in types, or with inferTypes: false", async () => {
     const path = folder.file("shop=7/a.csv", "ZIP,net,n\n1010,1.5,1\n,,\n,2,\n");
