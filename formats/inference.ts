@@ -11,8 +11,8 @@ import { isSeekable, type TextLayout } from "./common/text_file.ts";
 import { inCsv } from "./csv/csv_shapes.ts";
 
 const KIB = 1024;
-/** The default of the option `sampleSize`. */
-const SAMPLE_BYTES = 1024 * KIB;
+/** The default of the option `sampleSize`. One task reads the sample, while the job waits. */
+const SAMPLE_BYTES = 512 * KIB;
 /** The sample has fewer files rather than less than this of each. */
 const FILE_BYTES_MIN = 16 * KIB;
 /** A large file is read in up to this many places, if each gets this many bytes. */

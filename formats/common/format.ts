@@ -143,7 +143,7 @@ export interface ReadCsvOptions<C extends Columns = Columns> extends ReadTextOpt
 export interface InferOptions<T extends ParquetColumns = ParquetColumns> {
   /** The types of some columns. The others are kept. All allow `null`, also without `?`. Default: none. */
   readonly types?: T | undefined;
-  /** About how many bytes of the files show the types; `Infinity` for all. Default: 1 MiB. */
+  /** About how many bytes of the files show the types; `Infinity` for all. Default: 512 KiB. */
   readonly sampleSize?: number | undefined;
 }
 

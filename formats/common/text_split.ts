@@ -80,10 +80,10 @@ export class TextSplit {
   async *piecesAs<T>(convert: (bytes: Buffer) => T): AsyncGenerator<T> {
     const { newline, maxRecordSize } = this.#layout;
     const code = newline.charCodeAt(0);
-    const step = Math.min(PIECE_BYTES, maxRecordSize);
+    let left = this.#split.sampleSize ?? Infinity;
+    const step = Math.min(PIECE_BYTES, maxRecordSize, left);
     let unfinished: Buffer[] = [];
     let unfinishedSize = 0;
-    let left = this.#split.sampleSize ?? Infinity;
     for await (const chunk of this.#bytes()) {
       this.#size += chunk.length;
       for (let rest = asBuffer(chunk); rest.length > 0;) {

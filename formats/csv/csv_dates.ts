@@ -6,6 +6,13 @@ import { BadValue, TwoReadings } from "../common/columns.ts";
 import type { Source } from "../common/format.ts";
 import { fromNanos, isTimeOfDay, TIME_STEPS, type TimeKind } from "../common/times.ts";
 
+const LEAP_YEAR = String.raw`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|[2468][048]00)`;
+/** The source of a regular expression that matches only valid days of the form `2024-01-31`. */
+export const ISO_DAY: string = String.raw`(?!0000)(?:\d{4}-(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|` +
+  `(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31)|${LEAP_YEAR}-02-29)`;
+/** The same for times of the form `13:45:00`. */
+export const ISO_CLOCK: string = String.raw`(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d`;
+
 const MONTHS = "january february march april may june july august september october november december".split(
   " ",
 );

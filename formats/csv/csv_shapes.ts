@@ -3,16 +3,19 @@
 import { BadValue, TwoReadings } from "../common/columns.ts";
 import type { ColumnType } from "../common/format.ts";
 import { misfit, numberShape, type Shape, typeOfShape, typesOption, union } from "../common/shapes.ts";
-import { timeParser } from "./csv_dates.ts";
+import { ISO_CLOCK, ISO_DAY, timeParser } from "./csv_dates.ts";
 import { type Converter, converterOf, type FieldOptions, missingTest, numberText } from "./csv_values.ts";
 
-/** The numbers that need no further look, by decimal separator. */
+/** The usual numbers. With up to 15 digits, a double holds them. */
 const SHORT_INTEGER = /^-?(?:0|[1-9]\d{0,14})$/;
-const SHORT_FRACTIONS = { ".": /^-?(?!.{17})(?:0|[1-9]\d*)\.\d+$/, ",": /^-?(?!.{17})(?:0|[1-9]\d*),\d+$/ };
+const FRACTIONS = { ".": /^-?(?:0|[1-9]\d*)\.\d+$/, ",": /^-?(?:0|[1-9]\d*),\d+$/ };
 /** A number would drop the zeros of `007`, and the plus of a telephone number. */
-const CODE = /^[-−(]?0\d|^\+/;
+const CODE = /^[-−(]?0\d|^\+(?:0\d|[^.,]*$)/;
 const IP_ADDRESS = /^\d{1,3}(?:\.\d{3}){3}$/;
-const ISO_DAY = /^\d{4}-\d\d-\d\d/;
+/** The usual dates. To test for them takes a tenth of the time that parsing does. */
+const ISO_DATE = new RegExp(
+  String.raw`^${ISO_DAY}(?:[T ]${ISO_CLOCK}(?:\.\d{1,6})?(?:Z|[+-][01]\d:[03]0)?)?$`,
+);
 
 /**
  * Returns a function that gives the shape of a field. A date or number with two readings has the shape of
@@ -20,13 +23,14 @@ const ISO_DAY = /^\d{4}-\d\d-\d\d/;
  */
 export function fieldShaper(options: FieldOptions): (field: string) => Shape {
   const isMissing = missingTest(options);
-  const fraction = options.decimal && SHORT_FRACTIONS[options.decimal];
+  const fraction = options.decimal && FRACTIONS[options.decimal];
   const [own, plain] = [timeShaper(options.dateFormat), timeShaper(undefined)];
   return (field) => { // hot: per value
     const text = field.trim();
     if (isMissing(text)) return "null";
     if (SHORT_INTEGER.test(text)) return "integer";
-    if (fraction?.test(text)) return "number";
+    if (text.length <= 16 && fraction?.test(text)) return "number";
+    if (ISO_DATE.test(text)) return dateShape(text);
     if (/^(?:true|false)$/i.test(text)) return "boolean";
     if (/^(?:nan|[+-]?inf(?:inity)?)$/i.test(text)) return "number";
     const number = CODE.test(text) ? undefined : numberText(text, options);
@@ -46,15 +50,21 @@ export function fieldShaper(options: FieldOptions): (field: string) => Shape {
 export function timeShaper(dateFormat: string | undefined): (text: string) => Shape {
   const [instantOf, timeOf] = [timeParser("timestamp(ns)", { dateFormat }), timeParser("time(ns)", {})];
   return (text) => { // hot: per value
+    if (ISO_DATE.test(text)) return dateShape(text);
     const hasNanos = /:\d\d\.\d{6}0*[1-9]/.test(text);
     if (/^\d\d?:/.test(text)) {
       return timeOf(text) instanceof BadValue ? "string" : hasNanos ? "time(ns)" : "time(us)";
     }
     const nanos = instantOf(text) as bigint | BadValue;
     if (nanos instanceof BadValue && !(nanos instanceof TwoReadings)) return "string";
-    if (!hasNanos) return text.includes(":") ? "instant(us)" : "day";
+    if (!hasNanos) return dateShape(text);
     return typeof nanos === "bigint" && BigInt.asIntN(64, nanos) !== nanos ? "string" : "instant(ns)";
   };
+}
+
+/** Returns the shape of a date that has no nanoseconds. */
+function dateShape(text: string): Shape {
+  return text.includes(":") ? "instant(us)" : "day";
 }
 
 /** Returns the shape of a CSV column with values of this shape. */
@@ -76,7 +86,7 @@ export function inferredConverter(name: string, shape: Shape, options: FieldOpti
   return (field) => { // hot: per value
     const fault = misfit(name, shape, inCsv(union(shape, shapeOf(field))));
     if (fault !== undefined) return fault;
-    const value = (mayBeIso && ISO_DAY.test(field) ? convertIso : convert)(field);
+    const value = (mayBeIso && /^\s*\d{4}-/.test(field) ? convertIso : convert)(field);
     if (value instanceof BadValue) return new BadValue(`${value.message} Or ${asText}`, true);
     if (value === null || !isNumeric || !mayBeText(field.trim(), options)) return value;
     const advice = `For a number, pass { decimal: "." } or { decimal: "," }. Or ${asText}`;

@@ -84,6 +84,7 @@ Deno.test("A Table infers types", async (t) => {
     assertColumns("csv", {
       zeros: ["VARCHAR", "7", "007"],
       phone: ["VARCHAR", "+4712345678", "+1"],
+      change: ["DOUBLE", ["+0.5", "0.5"], "-0.5"],
       id: ["VARCHAR", "1", "12345678901234567890"],
       round_id: ["VARCHAR", "10000000000000000000", "1"],
       hex: ["VARCHAR", "0x10", "1_000"],

@@ -9,6 +9,7 @@ import type { ReadCsvOptions, Split } from "../../../formats/common/format.ts";
 import type { Declared, Field } from "../../../formats/common/parquet_columns.ts";
 import { isDouble, type Shape } from "../../../formats/common/shapes.ts";
 import { BadRowError } from "../../../formats/common/writer.ts";
+import { ISO_CLOCK as CLOCK, ISO_DAY as DAY } from "../../../formats/csv/csv_dates.ts";
 import type { CsvColumn, CsvLayout } from "../../../formats/csv/csv_layout.ts";
 import { csvColumnsOf } from "../../../formats/csv/csv_reader.ts";
 import { jsonFieldsOf } from "../../../formats/json_columns.ts";
@@ -31,10 +32,6 @@ const SPACE = r`(?:[ \t\v\f\r]|\xc2\xa0|\xe1\x9a\x80|\xe2\x80[\x80-\x8a\xa8\xa9\
   r`\xe3\x80\x80|\xef\xbb\xbf)`;
 /** Integers that a double holds exactly, decimals, and exponents far from overflow. */
 const NUMBER = r`-?(?:0|[1-9]\d{0,14})(?:\.\d{1,20})?(?:[eE][+-]?\d\d?)?`;
-const LEAP_YEAR = r`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|[2468][048]00)`;
-const DAY = r`(?!0000)(?:\d{4}-(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|` +
-  r`(?:0[13578]|1[02])-31)|${LEAP_YEAR}-02-29)`;
-const CLOCK = r`(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d`;
 /** DuckDB would drop any further digits. */
 const [MICROS, NANOS] = [r`(?:\.\d{1,6}0{0,3})?`, r`(?:\.\d{1,9})?`];
 const TIMESTAMP = `${DAY}(?:[T ]${CLOCK}${MICROS}Z?)?`;
@@ -55,8 +52,8 @@ const TIMES: Patterns = { ...DATES, "time(us)": CLOCK + MICROS, "time(ns)": CLOC
 
 const INTEGER = r`-?(?:0|[1-9]\d{0,17}|[1-8]\d{18})`;
 const BOOLEAN = "(?:true|false|True|False|TRUE|FALSE)";
-/** Stands before a number of an inferred column. A double keeps any 15 digits, and more need a check. */
-const SHORT = r`(?!-?[\d.]{17})`;
+/** A double keeps any 15 digits. In an inferred column, other numbers need a further check. */
+const SHORT_NUMBER = r`-?(?:0|[1-9]\d{0,8})(?:\.\d{1,6})?`;
 const LONG_NUMBERS = /[\d.]{17,}(?:e[+-]?\d+)?/gi;
 
 const CSV_VALUES: Patterns = {
@@ -69,7 +66,7 @@ const CSV_VALUES: Patterns = {
 /** An inferred type takes fewer values than a declared one. */
 const INFERRED_VALUES: Patterns = {
   ...CSV_VALUES,
-  number: SHORT + NUMBER,
+  number: SHORT_NUMBER,
   bigint: INTEGER,
   boolean: BOOLEAN,
 };
@@ -94,13 +91,14 @@ export function plainReader(split: Split): PlainReader | undefined {
 
 /** @param record The source of a regular expression for one plain record, with its line end. */
 function testOf(record: string): PlainReader["isPlain"] {
-  const [short, long] = [record, record.replaceAll(SHORT, "")].map((one) =>
+  const [short, long] = [record, record.replaceAll(SHORT_NUMBER, NUMBER)].map((one) =>
     new RegExp(`(?:${one})*`, "y")
   ) as [RegExp, RegExp];
   const isExact = (number: string) => !number.includes(".") || isDouble(number);
   return (text) =>
     matchesAll(short, text) ||
-    record.includes(SHORT) && matchesAll(long, text) && (text.match(LONG_NUMBERS) ?? []).every(isExact);
+    record.includes(SHORT_NUMBER) && matchesAll(long, text) &&
+      (text.match(LONG_NUMBERS) ?? []).every(isExact);
 }
 
 function matchesAll(records: RegExp, text: string): boolean {
@@ -241,7 +239,7 @@ function jsonValue(type: Declared, shape?: Shape): string {
   const value = type.kind === "list"
     ? sequence("[", jsonValue(type.item, (shape as { item: Shape } | undefined)?.item), "]")
     : type.kind === "number" && shape !== undefined
-    ? SHORT + NUMBER
+    ? SHORT_NUMBER
     : type.kind === "decimal"
     ? decimalValue(type)
     : JSON_VALUES[type.kind] ?? "(?!)";
