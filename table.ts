@@ -22,7 +22,7 @@ export type { Paths } from "./bag/sources.ts";
 export type { JobOptions, SkippedRows } from "./collection/job.ts";
 export type { Written } from "./collection/output.ts";
 export type {
-  ReadCsvOptions,
+  InferOptions,
   ReadOptions,
   ReadTextOptions,
   WriteCsvOptions,
@@ -49,6 +49,7 @@ export type { ColumnOf, Columns } from "./table/columnar.ts";
 export {
   fromBag,
   readCsv,
+  type ReadCsvOptions,
   readNdjson,
   type ReadNdjsonOptions,
   readParquet,

@@ -27,7 +27,7 @@ const columns = { city: "string", amount: "number" } as const;
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Measured rounds of each job [3]" },
-  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, url, verbs, or a verb" },
+  only: { type: "string", value: "JOB,…", help: "Of csv, ndjson, parquet, url, inference, verbs, or a verb" },
   rows: { type: "string", value: "N", help: "Rows of the large input of the verbs [1000000]" },
   data: { type: "string", value: "FOLDER", help: "An absolute path at which to keep the data between runs" },
   dask: { type: "boolean", help: "Measure Dask too [on]" },
@@ -91,7 +91,8 @@ await measureVerbs();
 
 async function measureSums(): Promise<void> {
   const jobs = JOBS.filter(([name]) => only?.includes(name) !== false);
-  if (jobs.length === 0) return;
+  const hasInference = only?.includes("inference") !== false;
+  if (jobs.length === 0 && !hasInference) return;
   if (!existsSync(`${folder}/sales.parquet`)) await writeData();
   const lines = ["| job | Table | Dask DataFrame | DuckDB alone |", "|---|--:|--:|--:|"];
   for (const [name, title, table, query] of jobs) {
@@ -101,9 +102,34 @@ async function measureSums(): Promise<void> {
     lines.push(`| ${[title, ...cells].join(" | ")} |`);
     printLine(lines.at(-1) ?? "");
   }
+  if (hasInference) {
+    lines.push("", await measureInference());
+    printLine(lines.at(-1) ?? "");
+  }
   if (on["write"] !== true) return;
   const facts = `${DUCKDB.name} ${DUCKDB.version}. Rows of the sums: ${ROWS.toLocaleString("en")}.`;
   await writeSection("table", [`${facts} Rounds: ${rounds}.`, "", ...lines].join("\n"));
+}
+
+/** Runs the sum of CSV with declared and with inferred types, in turns, and returns a sentence. */
+async function measureInference(): Promise<string> {
+  const jobs = [{ columns }, {}].map((options) => (
+    {
+      table: sumBy("city", readCsv(client, sales("csv"), options)),
+      seconds: [] as number[],
+      rows: [] as Row[],
+    }
+  ));
+  for (let round = 0; round <= rounds; round++) {
+    for (const job of round % 2 === 0 ? jobs : jobs.toReversed()) {
+      const start = performance.now();
+      job.rows = await job.table.toArray();
+      job.seconds.push((performance.now() - start) / 1000);
+    }
+  }
+  const [declared, inferred] = jobs as [typeof jobs[0], typeof jobs[0]];
+  const [time, other] = cellsOf("inference", declared, [inferred]);
+  return `The sum of CSV takes ${time} with declared types, and ${other} with inferred ones.`;
 }
 
 async function measureVerbs(): Promise<void> {

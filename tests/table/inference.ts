@@ -181,6 +181,23 @@ Deno.test("A Table infers types", async (t) => {
     ]);
   });
 
+  await t.step("from a web server, with and without ranges", async () => {
+    const bytes = new TextEncoder().encode(`id,v\n${lines(3000, (i) => `${i}.5,${PAD}`)}`);
+    await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url, headers }) => {
+      const [, from, to] = /(\d+)-(\d*)/.exec(headers.get("range") ?? "") ?? [];
+      if (from === undefined || url.endsWith("whole")) {
+        return new Response(bytes, { headers: { etag: '"1"' } });
+      }
+      const part = bytes.slice(Number(from), Number(to || Infinity) + 1);
+      const range = `bytes ${from}-${Number(from) + part.length - 1}/${bytes.length}`;
+      return new Response(part, { status: 206, headers: { etag: '"1"', "content-range": range } });
+    });
+    for (const name of ["ranges", "whole"]) {
+      const table = readCsv(client, `http://127.0.0.1:${server.addr.port}/${name}`, { sampleSize: 150_000 });
+      assertEquals(await table.aggregate([], { id: "max(id)" }).toArray(), [{ id: 2999.5 }]);
+    }
+  });
+
   await t.step("and drops no property of NDJSON that the sample lacks", async () => {
     const path = file(`${lines(ROWS, (i) => `{"id":${i},"pad":"${PAD}"}`)}{"id":0,"late":2}\n`);
     const message = await refusalOf(readNdjson(client, path, { ...SMALL, badRows: "skip" }));

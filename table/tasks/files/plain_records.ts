@@ -52,6 +52,8 @@ const TIMES: Patterns = { ...DATES, "time(us)": CLOCK + MICROS, "time(ns)": CLOC
 
 const INTEGER = r`-?(?:0|[1-9]\d{0,17}|[1-8]\d{18})`;
 const BOOLEAN = "(?:true|false|True|False|TRUE|FALSE)";
+/** Stands for the numbers of an inferred column in an expression, until `testOf` replaces it. */
+const INFERRED_NUMBER = "(?#number)";
 /** A double keeps any 15 digits. In an inferred column, other numbers need a further check. */
 const SHORT_NUMBER = r`-?(?:0|[1-9]\d{0,8})(?:\.\d{1,6})?`;
 const LONG_NUMBERS = /[\d.]{17,}(?:e[+-]?\d+)?/gi;
@@ -66,7 +68,7 @@ const CSV_VALUES: Patterns = {
 /** An inferred type takes fewer values than a declared one. */
 const INFERRED_VALUES: Patterns = {
   ...CSV_VALUES,
-  number: SHORT_NUMBER,
+  number: INFERRED_NUMBER,
   bigint: INTEGER,
   boolean: BOOLEAN,
 };
@@ -91,13 +93,13 @@ export function plainReader(split: Split): PlainReader | undefined {
 
 /** @param record The source of a regular expression for one plain record, with its line end. */
 function testOf(record: string): PlainReader["isPlain"] {
-  const [short, long] = [record, record.replaceAll(SHORT_NUMBER, NUMBER)].map((one) =>
-    new RegExp(`(?:${one})*`, "y")
-  ) as [RegExp, RegExp];
+  const withNumbers = (number: string) =>
+    new RegExp(`(?:${record.replaceAll(INFERRED_NUMBER, number)})*`, "y");
+  const [short, long] = [withNumbers(SHORT_NUMBER), withNumbers(NUMBER)];
   const isExact = (number: string) => !number.includes(".") || isDouble(number);
   return (text) =>
     matchesAll(short, text) ||
-    record.includes(SHORT_NUMBER) && matchesAll(long, text) &&
+    record.includes(INFERRED_NUMBER) && matchesAll(long, text) &&
       (text.match(LONG_NUMBERS) ?? []).every(isExact);
 }
 
@@ -239,7 +241,7 @@ function jsonValue(type: Declared, shape?: Shape): string {
   const value = type.kind === "list"
     ? sequence("[", jsonValue(type.item, (shape as { item: Shape } | undefined)?.item), "]")
     : type.kind === "number" && shape !== undefined
-    ? SHORT_NUMBER
+    ? INFERRED_NUMBER
     : type.kind === "decimal"
     ? decimalValue(type)
     : JSON_VALUES[type.kind] ?? "(?!)";
