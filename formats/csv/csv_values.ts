@@ -40,8 +40,9 @@ export type FieldOptions = NumberForm & Pick<Source["options"], "dateFormat" | "
  * @param expectsPoints Whether the file is of a kind that usually has decimal points.
  */
 export function numberFormOf(fields: readonly string[], expectsPoints: boolean): NumberForm {
+  const telling = fields.filter((field) => field.includes(".") || field.includes(","));
   const only = (one: Decimal, other: Decimal) =>
-    fields.filter((field) => NUMBERS[one].test(field.trim()) && !NUMBERS[other].test(field.trim()));
+    telling.filter((field) => NUMBERS[one].test(field.trim()) && !NUMBERS[other].test(field.trim()));
   const [points, commas] = [only(".", ","), only(",", ".")];
   if (points.length > 0 && commas.length === 0) return { decimal: ".", basis: "shown" };
   if (commas.length > 0 && points.length === 0) {
