@@ -203,6 +203,7 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
       witness.release();
       await next.result();
       await profile("job/waiting", [/^No task of the job is running$/]);
+      await shows(page, "#profile-view .content h2", ["Profile of the job waiting"]);
       assertEquals(await page.locator("#flame-graph:visible").count(), 0);
     });
     await busy.cancel();

@@ -6,7 +6,7 @@
 import { showFlameGraph } from "./flame_graph.js";
 import { href, parseRoute, target } from "./route.js";
 import { clockTime, createElement, seconds, select } from "./tools.js";
-import { link, note } from "./widgets.js";
+import { jobLink, link, note } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").ProfilePage} ProfilePage */
 /** @typedef {import("./route.js").Route["query"]} Query */
@@ -78,14 +78,14 @@ async function sample(query) {
 /** @type {import("./router.js").View} */
 export const profileView = {
   tab: "overview",
-  render({ query: { job = "", key = "" } }) {
+  render({ query: { job = "", key = "" } }, _, present) {
     const own = latest?.fragment === href("profile", "", { job, key }) ? latest : undefined;
     select("#flame-panel").hidden = own?.page === undefined;
     if (own?.page !== drawn) showFlameGraph((drawn = own?.page)?.profile);
     const subject = key
       ? ["the task ", link(href("task", key), key)]
       : job
-      ? ["the job ", link(href("job", job), job)]
+      ? ["the job ", jobLink(present?.jobs.find(({ id }) => id === job) ?? { id: job, name: "" })]
       : ["all running tasks"];
     return [
       createElement(

@@ -228,8 +228,9 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
     }
     const all = await Promise.all(chosen.map(([runner, handle]) => {
       const running = () =>
-        (task === undefined ? [...runner.tasks] : [task])
-          .filter((one) => handle.isInProgress(one)).map(({ request }) => request.key);
+        [...runner.tasks].filter((one) => one === (task ?? one) && handle.isInProgress(one)).map((
+          { request },
+        ) => request.key);
       const slot = task?.slot ?? NOBODY;
       return sampleRunner(handle, { key, slot, seconds, running }, this.#clock, signal);
     }));
