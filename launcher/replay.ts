@@ -28,6 +28,8 @@ import { placeInputs } from "../worker/executor/substitute_dependencies.ts";
 
 /** What a replay needs from its caller. */
 export interface ReplayHost extends Pick<LocalCode, "relocate"> {
+  /** Whether this process resolves imports as the task's program did. Default: true. */
+  readonly hasProgramModules?: boolean;
   /** The signal of `currentTask()`. */
   readonly signal: AbortSignal;
   /** Returns the error for a call that can't be repeated. */
@@ -47,7 +49,8 @@ export function replayCall(call: TaskCall, host: ReplayHost): unknown {
     signal: host.signal,
     retryAfter: (response) => void passOnWait(response, undefined),
   };
-  const code = { specifierOf, relocate: host.relocate };
+  const { relocate, hasProgramModules = true } = host;
+  const code = { specifierOf: hasProgramModules ? specifierOf : () => undefined, relocate };
   return replayed.run(task, () => localCode.run(code, () => callUserFunction(call, host)));
 }
 

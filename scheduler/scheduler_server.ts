@@ -622,6 +622,8 @@ export class SchedulerServer {
       this.#jobAccess.allow(event.job, event.access);
     } else if (event.event === "job-program-ended") {
       this.#jobAccess.end(event.job);
+    } else if (event.event === "copy-inputs") {
+      void this.#debugging.copyInputs(event.number, event.keys, this.#stopping.signal);
     } else if (event.event === "idle") {
       this.#closeSoon();
     }

@@ -255,7 +255,8 @@ export class SimulatedExecutor implements Executor {
   #success(run: TaskRun, value: unknown): ExecutionOutcome {
     const encode = () => isolated(serializeValue(value, "result"));
     const result = classesOf(this.#functionOf(run.request))?.encoding(encode) ?? encode();
-    return { kind: "success", ...this.#runInfo(run), result, typename: typenameOf(value) };
+    const { isCacheHit } = run;
+    return { kind: "success", ...this.#runInfo(run), result, typename: typenameOf(value), isCacheHit };
   }
 
   #failure(run: TaskRun, error: unknown): ExecutionOutcome {

@@ -59,6 +59,8 @@ export interface RunPlace {
 
 /** One execution of a task. */
 export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskInfo {
+  /** Whether a cache has answered the task, or made it unnecessary. */
+  isCacheHit = false;
   /** The task to run. */
   readonly request: ExecutionRequest;
   /** The task's timers, which are cancelled when it ends. */
@@ -114,6 +116,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask, CachedTaskIn
 
   get skipRule(): SkipRule | undefined {
     return this.request.skipRule;
+  }
+
+  noteCacheHit(): void {
+    this.isCacheHit = true;
   }
 
   get worker(): Address {

@@ -84,6 +84,7 @@ const rules: Rules = {
     "testing",
     "worker",
     "cli/certs/certificate_folder.ts",
+    "cli/commands/job/replay_entry.ts",
     "cli/commands/sql/sql.ts",
     "cli/commands/token.ts",
     "cli/flags/pid_file.ts",

@@ -45,6 +45,7 @@ export function jobText(job: JobRecord, now: number): string {
     `Started  ${timeText(started)}${ended === null ? `, ${durationOf(job, now)} ago` : ""}`,
     ...ended === null ? [] : [`Ended    ${timeText(ended)}, after ${durationOf(job, now)}`],
     `Tasks    ${countsText(tasks)}`,
+    ...job.keptTasks === 0 ? [] : [`Kept     ${keptText(job)}`],
   ];
   const sections = [
     head.map(printable).join("\n"),
@@ -53,6 +54,7 @@ export function jobText(job: JobRecord, now: number): string {
     ...slowest.length === 0 ? [] : [runTable(slowest)],
     ...failures.map(failureText),
     ...tasks.failed > failures.length ? [`… and ${tasks.failed - failures.length} more failed tasks`] : [],
+    ...slowest.length + failures.length === 0 ? [] : [printable(job.inputHint)],
   ];
   return `${sections.join("\n\n")}\n`;
 }
@@ -69,6 +71,16 @@ export function timeText(seconds: number): string {
   return new Date(seconds * 1000).toLocaleString("sv"); // the one common locale with ISO's order
 }
 
+/** Names a task with its function and its position in its `map`. The text is not escaped. */
+export function taskText(key: string, name: string, index: number | undefined): string {
+  return `${key} (${name}${index === undefined ? "" : `, index ${index} of its map`})`;
+}
+
+function keptText({ keptTasks, keptUntil }: JobRecord): string {
+  const until = keptUntil === null ? "" : `, until ${timeText(keptUntil)}`;
+  return `${keptTasks.toLocaleString("en")} of the failed tasks, with their inputs${until}`;
+}
+
 function durationOf({ started, ended }: JobSummary, now: number): string {
   return durationText(Math.max((ended ?? now) - started, 0));
 }
@@ -80,7 +92,9 @@ function runText(seconds: number): string {
 
 function countsText(tasks: TaskCounts): string {
   const parts = [...OUTCOMES, "retried" as const].filter((outcome) => tasks[outcome] > 0);
-  return parts.map((outcome) => `${tasks[outcome].toLocaleString("en")} ${outcome}`).join(", ") || "none";
+  const cached = tasks.cached === 0 ? "" : ` (${tasks.cached.toLocaleString("en")} of them cached)`;
+  return parts.map((one) => `${tasks[one].toLocaleString("en")} ${one}${one === "done" ? cached : ""}`)
+    .join(", ") || "none";
 }
 
 function stepTable(steps: readonly StepTotals[]): string {
@@ -99,9 +113,10 @@ function functionTable(functions: readonly FunctionTotals[]): string {
     one.name,
     ...OUTCOMES.map((outcome) => one[outcome]),
     one.retried,
+    one.cached,
     ...one.runs === 0 ? ["-", "-"] : [runText(one.seconds / one.runs), runText(one.seconds)],
   ]);
-  return table(["function", ...OUTCOMES, "retried", "mean", "total"], rows);
+  return table(["function", ...OUTCOMES, "retried", "cached", "mean", "total"], rows);
 }
 
 function runTable(runs: readonly JobRun[]): string {
@@ -116,7 +131,7 @@ function runTable(runs: readonly JobRun[]): string {
 }
 
 function failureText({ key, index, function: name, worker, time, error }: JobFailure): string {
-  const task = `${key} (${name}${index === undefined ? "" : `, index ${index} of its map`})`;
+  const task = taskText(key, name, index);
   const title = `Task ${task} failed${worker === "" ? "" : ` on ${worker}`} at ${timeText(time)}`;
   const text = error ?? "(only the job's owner and administrators may read its errors)";
   return `${printable(title)}\n${printableLines(text.trimEnd()).replaceAll(/^/gm, "  ")}`;

@@ -1,16 +1,14 @@
 /**
- * Answers the requests about failed tasks. Values pass through the scheduler serialized, and are not kept.
+ * Answers the requests about failed tasks. Values pass through the scheduler serialized. Only those that
+ * a detached job keeps stay there.
  */
 
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import {
-  type NestedPayload,
-  PREVIEW,
-  type PreviewRequest,
-} from "../../protocol/messages/functions/input_preview.ts";
+import { isolated } from "../../protocol/framing/payload_copies.ts";
+import { nested, PREVIEW, type PreviewRequest } from "../../protocol/messages/functions/input_preview.ts";
 import type { CallRefusal, FailureReport, TaskCall } from "../../protocol/messages/requests/debugging.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
@@ -74,6 +72,14 @@ export class DebuggingRequests {
     }
   }
 
+  /** Handles the event `copy-inputs`. Never rejects. */
+  async copyInputs(number: number, keys: readonly Key[], signal: AbortSignal): Promise<void> {
+    const { driver, gatherer } = this.#host;
+    const reply = await gatherer.gather(keys, null, signal).catch(() => undefined);
+    const inputs = reply?.status === "OK" ? keys.map((key) => isolated(reply.data[key] as Serialized)) : null;
+    await driver.request({ op: "inputs_copied", number, inputs }, signal).catch(() => {}); // it is closing
+  }
+
   /**
    * Returns the error of a failed task, with a preview of its input, which can take up to 10 s. Only owners
    * and administrators get either. Null if the task is unknown or has not failed.
@@ -129,8 +135,4 @@ export class DebuggingRequests {
     if (typeof text === "string") return text;
     throw new Error(`worker ${worker} sent no short text`);
   }
-}
-
-function nested({ header, frames }: Serialized): NestedPayload {
-  return { header, frames };
 }

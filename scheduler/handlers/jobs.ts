@@ -5,6 +5,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JobList, JobOutput, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
 import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
+import type { KeptTask } from "../../protocol/messages/requests/kept_calls.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
@@ -17,10 +18,10 @@ export function jobHandlers(
   driver: Driver,
   refusals: Refusals | undefined,
 ): Handlers<Named<typeof JOB_REQUESTS>> {
-  /** Returns the id of a job that is the caller's, or of any job for an administrator. */
-  const ownJob = async (op: string, job: string, comm: Comm, signal: AbortSignal): Promise<string> => {
+  /** Returns the id of a job that is the caller's, or by default of any job for an administrator. */
+  const ownJob = async (op: string, job: string, comm: Comm, signal: AbortSignal, check = jobRefusal) => {
     const found = await driver.request({ op: "job_owner", job }, signal) as JobOwnership;
-    const reason = jobRefusal(comm, found);
+    const reason = check(comm, found);
     if (reason !== undefined) throw refusal(comm, op, reason, refusals);
     return found.id;
   };
@@ -36,6 +37,16 @@ export function jobHandlers(
       await driver.committed(signal); // or a restart could give the position `next` to another line
       return { ...output, lines: output.lines.map(withKeyText) };
     },
+    get_kept_call: async (request, comm, signal) => {
+      const job = await ownJob(
+        request.op,
+        request.job,
+        comm,
+        signal,
+        request.to_run ? replayRefusal : jobRefusal,
+      );
+      return await driver.request({ ...request, job }, signal) as KeptTask | null;
+    },
     cancel_job: async ({ op, job }, comm, signal) => {
       const id = await ownJob(op, job, comm, signal);
       const summary = await driver.request({ op, job: id, by: comm.tls?.peer.name ?? "" }, signal);
@@ -47,6 +58,12 @@ export function jobHandlers(
       return null;
     },
   };
+}
+
+/** Returns why a peer may not run the code of a job. No access level replaces the owner's certificate. */
+function replayRefusal({ tls }: Pick<Comm, "tls">, { id, owner }: JobOwnership): string | undefined {
+  if (tls === undefined || tls.peer.identity === owner?.identity) return undefined;
+  return `only the certificate that submitted job ${id} may replay its tasks, and that is not "${tls.peer.name}"`;
 }
 
 /** Writes a row's key as users see it. A tuple key would otherwise arrive as a list. */

@@ -44,7 +44,8 @@ export async function submitJob(
   signal: AbortSignal,
 ): Promise<JobId> {
   const { state, driver, pool, platform: { ids }, jobAccess } = host;
-  const { op: _, name, submission: given, ...launch } = request;
+  const { op: _, name, submission: given, keep = 0, main = "", ...launch } = request;
+  const keeping = keep > 0 ? { seconds: keep, main } : null;
   const submitter = jobAccess.submitterOf(comm);
   const submission = proofOf(`${given} ${submitter?.identity}`);
   for (;;) {
@@ -56,9 +57,8 @@ export async function submitJob(
     if (!jobAccess.trusts(submitter)) throw cannotStart("its certificate may no longer submit");
     const secret = ids.uuid();
     const access = { proof: proofOf(secret), worker: state.workers.ownerOf(worker), submitter };
-    const id = await driver.request({ op: "open_job", submission, name, worker, access }, signal) as
-      | JobId
-      | null;
+    const opening = { op: "open_job", submission, name, worker, access, keeping } as const;
+    const id = await driver.request(opening, signal) as JobId | null;
     if (id === null) continue; // the worker is leaving, or a repetition of this request was faster
     try {
       // Commit first, so that no scheduler ever has a program running without its record.

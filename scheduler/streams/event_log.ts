@@ -24,6 +24,8 @@ export function logEvent(event: SchedulerEvent): void {
   switch (event.event) {
     case "job-program-assigned":
       return logger.info(`Starting the program of job ${event.job}`);
+    case "copy-inputs":
+      return;
     case "job-program-ended":
       return logger.info(`The program of job ${event.job} has ended`);
     case "client-added":

@@ -5,8 +5,10 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { sentArguments } from "../../launcher/replay.ts";
 import { Client, type Future, Scheduler, Security, TimeoutError, Worker } from "../../mod.ts";
 import type { JobOutput } from "../../protocol/messages/monitoring/jobs.ts";
+import type { KeptTask } from "../../protocol/messages/requests/kept_calls.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { standardState } from "../../scheduler/driver/create_state_machine.ts";
 import { decodeRows } from "../../scheduler/journal/rows.ts";
@@ -72,6 +74,20 @@ Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors
   const { answers } = state.handle([{ op: "request", ask: 0, request }], 0);
   const { lines } = (answers[0]?.[1] as { reply: JobOutput }).reply;
   assertEquals(lines.map(({ key, text }) => `${key}: ${text}`), ["greeting: hello"]);
+});
+
+Deno.test("Scheduler has the kept task of a golden journal, with its input", async () => {
+  const path = pathOf("schema-2-payload-1-kept.journal");
+  const state = standardState({ validate: true });
+  state.handle(
+    [{ op: "open-journal", id: "", facts: decodeRows(path, (await readJournalFile(path)).rows) }],
+    0,
+  );
+  const request = SCHEDULER_OPERATIONS.get_kept_call.request({ op: "get_kept_call", job: "failing" });
+  const { answers } = state.handle([{ op: "request", ask: 0, request }], 0);
+  const { reply } = answers[0]?.[1] as { reply: KeptTask };
+  const args = sentArguments(reply, { refusal: ({ reason }) => new Error(reason) });
+  assertEquals([reply.key, reply.error, args], ["kept", "Error: no", [1, "row"]]);
 });
 
 async function checkTasks(client: Client): Promise<void> {

@@ -604,6 +604,7 @@ export class WorkerDriver {
       checksum: checksumOf(result),
       omissions: omissionsOf(result),
       parts: reportedParts(result),
+      cached: outcome.isCacheHit,
       type: pickledName(typename),
       typename,
       start: start + delay,

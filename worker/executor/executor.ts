@@ -107,6 +107,8 @@ export interface ExecutionSuccess {
    * Default: unknown.
    */
   readonly isSelfContained?: boolean;
+  /** Whether the task's function was not called, because of a cache. Default: false. */
+  readonly isCacheHit?: boolean;
   /** Name of the result's type. */
   readonly typename: string;
   /** Start time, in seconds since the epoch. */

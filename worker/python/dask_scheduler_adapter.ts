@@ -111,7 +111,7 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
       logger.warning(message.reason); // the fetch is retried, as on Dask's workers
       return undefined;
     case "task-finished": {
-      const { checksum: _, omissions: __, parts, ...known } = message;
+      const { checksum: _, omissions: __, cached: ___, parts, ...known } = message;
       // Dask counts all bytes of an input for each task, and fails one whose inputs exceed a worker's memory.
       // A task usually takes one part.
       if (parts !== undefined) known.nbytes = Math.ceil(known.nbytes / Math.max(parts.length, 1));

@@ -36,6 +36,8 @@ export interface ExecuteSuccess {
   readonly checksum?: number;
   readonly omissions?: number | undefined;
   readonly parts?: readonly ReportedPart[] | undefined;
+  /** Whether the task's function was not called, because of a cache. */
+  readonly cached?: boolean | undefined;
   /** Pickle of the result's type, or of its name. */
   readonly type: Uint8Array;
   /** Name of the result's type. */

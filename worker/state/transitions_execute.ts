@@ -201,6 +201,7 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   if (ts.checksum !== undefined) message.checksum = ts.checksum;
   if (ts.omissions !== undefined) message.omissions = ts.omissions;
   if (ts.parts !== undefined) message.parts = ts.parts;
+  if (success?.cached === true) message.cached = true;
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);
 }

@@ -2,6 +2,7 @@
 
 import { commandGroup } from "../command_group.ts";
 import type { Subcommand } from "../subcommand.ts";
+import { INPUTS, REPLAY } from "./kept_tasks.ts";
 import { LOGS } from "./logs.ts";
 import { CANCEL, LIST, SHOW } from "./records.ts";
 import { SUBMIT } from "./submit.ts";
@@ -11,6 +12,8 @@ const JOB_COMMANDS: Readonly<Record<string, Subcommand>> = {
   list: LIST,
   show: SHOW,
   logs: LOGS,
+  inputs: INPUTS,
+  replay: REPLAY,
   cancel: CANCEL,
 };
 

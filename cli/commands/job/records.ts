@@ -46,7 +46,7 @@ export const LIST: Subcommand = {
 
 /** The `job show` command. */
 export const SHOW: Subcommand = {
-  about: "A job's state, its counts and times by function, its slowest tasks and first errors",
+  about: "A job's state, its counts and times by function, its slowest tasks and its errors",
   run: async (args) => {
     const about = `${SHOW.about}.\n${ABOUT_JOB}`;
     const target = await parseCommand("job show", about, args, { flags: JSON_FLAG, operand: "JOB" });

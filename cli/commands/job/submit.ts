@@ -10,7 +10,7 @@ import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import { isVariableName, type SubmitJob } from "../../../protocol/messages/requests/detached_jobs.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
-import { type Flags, UsageError } from "../../flags/flags.ts";
+import { durationMs, type Flags, type ParsedFlags, UsageError } from "../../flags/flags.ts";
 import { printText } from "../../program/run_as_process.ts";
 import { type CommandTarget, parseCommand, type Subcommand } from "../subcommand.ts";
 import { stateText } from "../job_text.ts";
@@ -20,6 +20,8 @@ import { askOn, reachOwnScheduler } from "../scheduler_requests.ts";
 /** Milliseconds that the upload and the start may take beyond `--timeout`. A first start downloads code. */
 const START_MS = 60_000;
 
+const KEEP_FOR = "24h";
+
 const FLAGS: Flags = {
   name: { type: "string", value: "NAME", help: "Name of the job [that of the program's file]" },
   cwd: { type: "string", value: "DIR", help: "Working directory on the worker [the present one]" },
@@ -28,6 +30,15 @@ const FLAGS: Flags = {
     value: "NAME[=VALUE]",
     isList: true,
     help: "Set a variable for the program; without VALUE, to its value here. Repeatable",
+  },
+  keep: {
+    type: "boolean",
+    help: "Keep failed tasks with their inputs, for `job inputs` and `job replay` [on]",
+  },
+  "keep-for": {
+    type: "string",
+    value: "TIME",
+    help: `How long after the job's end to keep them [${KEEP_FOR}]`,
   },
   wait: { type: "boolean", help: "Print the job's output, and exit with the program's exit code" },
 };
@@ -43,8 +54,10 @@ export const SUBMIT: Subcommand = {
     if (target === undefined) return;
     const { operand: path, flags: { text: { name = basename(path), cwd = "." }, lists, on } } = target;
     const env = Object.fromEntries((lists["env"] ?? []).map(variableOf));
-    const program = encodeMsgpack(await (await import("./upload.ts")).readProgram(path));
-    const id = await submit(target, { name, program, args: args.slice(dashes + 1), env, cwd: resolve(cwd) });
+    const keep = keepSeconds(target.flags);
+    const uploaded = await (await import("./upload.ts")).readProgram(path);
+    const launch = { program: encodeMsgpack(uploaded), args: args.slice(dashes + 1), env, cwd: resolve(cwd) };
+    const id = await submit(target, { ...launch, name, keep, main: uploaded.main });
     if (on["wait"] !== true) return printText(`${id}\n`);
     note(`job ${id} has started; it goes on if this command is interrupted`);
     const job = await followJob(target, id);
@@ -52,6 +65,13 @@ export const SUBMIT: Subcommand = {
     runtime.exit(job.exitCode ?? 1);
   },
 };
+
+/** Returns the seconds for which the job's failed tasks are kept; 0 with `--no-keep`. */
+function keepSeconds({ on, text: { "keep-for": time } }: ParsedFlags): number {
+  if (on["keep"] !== false) return durationMs("keep-for", time ?? KEEP_FOR) / 1000;
+  if (time !== undefined) throw new UsageError("--no-keep and --keep-for contradict each other");
+  return 0;
+}
 
 /** Parses a value of `--env`. Errors never quote it, because it may be a secret. */
 function variableOf(text: string): [name: string, value: string] {

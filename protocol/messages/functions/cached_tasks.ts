@@ -47,4 +47,6 @@ export type SkipRule = "never" | number;
 export interface CachedTaskInfo {
   /** The `skip_rule` of this run. */
   readonly skipRule: SkipRule | undefined;
+  /** Notes that the task returns without calling its function. */
+  noteCacheHit(): void;
 }

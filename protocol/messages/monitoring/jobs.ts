@@ -7,7 +7,7 @@ export type JobId = string & { readonly __brand: "JobId" };
 
 /**
  * The state of a job. It has `failed` if it ended with failed tasks or with an error code, and is `lost` if
- * it never closed. Only `running` changes.
+ * it never closed. It is `cancelled` if somebody cancelled it, or if all its tasks were cancelled.
  */
 export type JobState = typeof JOB_STATES[number];
 
@@ -28,13 +28,15 @@ export interface TaskCounts {
   readonly cancelled: number;
   /** Failures after which the task ran again. */
   readonly retried: number;
+  /** Those of the `done` tasks that did not run, because a cache had their results or made them unnecessary. */
+  readonly cached: number;
 }
 
 /** The tasks of one function in one job. */
 export interface FunctionTotals extends TaskCounts {
   /** Name of the function. An inline function has its file and line. */
   readonly name: string;
-  /** Number of runs that ended, successful or not. */
+  /** Number of runs that ended, successful or not. A cache hit is no run. */
   readonly runs: number;
   /** Total duration of those runs, in seconds. */
   readonly seconds: number;
@@ -76,7 +78,7 @@ export interface JobRun extends JobTask {
   readonly hasFailed: boolean;
 }
 
-/** One of a job's first failed tasks. */
+/** A failed task that a job's record lists. */
 export interface JobFailure extends JobTask {
   /** Time of the failure, in seconds since the epoch. */
   readonly time: number;
@@ -124,8 +126,14 @@ export interface JobRecord extends JobSummary {
   readonly functions: readonly FunctionTotals[];
   /** The slowest runs, slowest first. */
   readonly slowest: readonly JobRun[];
-  /** The first failed tasks, oldest first. */
+  /** Examples of the failed tasks, of each function and each kind of error, oldest first. */
   readonly failures: readonly JobFailure[];
+  /** Number of failed tasks that are kept with their inputs. Only a detached job keeps any. */
+  readonly keptTasks: number;
+  /** When those are dropped, in seconds since the epoch; null if there are none, or the job still runs. */
+  readonly keptUntil: number | null;
+  /** How to get the inputs of the listed tasks, in sentences. */
+  readonly inputHint: string;
 }
 
 /** A line of a job's console output. */

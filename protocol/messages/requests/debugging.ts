@@ -80,8 +80,11 @@ export const DEBUGGING_REQUESTS = {
 
 function isCallOrRefusal(value: unknown): value is TaskCall | CallRefusal {
   if (!isRecord(value) || !isString(value["key"])) return false;
-  const { reason, body, args, positions, inputs } = value;
-  if ("code" in value) return isString(reason);
+  return "code" in value ? isString(value["reason"]) : isTaskCall(value);
+}
+
+/** Whether a map has the fields of a {@linkcode TaskCall} that its receiver decodes. */
+export function isTaskCall({ body, args, positions, inputs }: Readonly<Record<string, unknown>>): boolean {
   return body instanceof Uint8Array && isTaskArguments(args) &&
     Array.isArray(positions) && positions.every(Array.isArray) &&
     Array.isArray(inputs) && inputs.every((input) => input instanceof Serialized);

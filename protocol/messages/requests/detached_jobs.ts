@@ -9,6 +9,8 @@ import {
   isString,
   listOf,
   mapOf,
+  optional,
+  optionalSeconds,
   type RawMessage,
   refuse,
 } from "../types/field_validators.ts";
@@ -42,6 +44,10 @@ export interface SubmitJob extends JobLaunch {
   readonly submission: string;
   /** Name of the job. */
   readonly name: string;
+  /** Seconds for which the job's failed tasks are kept after its end. Default: none are kept. */
+  readonly keep?: number | undefined;
+  /** URL of the program's main module. */
+  readonly main?: string | undefined;
 }
 
 /** Scheduler → worker: asks whether the worker can run a job. The reply is null, or why it can't. */
@@ -91,6 +97,8 @@ export const DETACHED_JOB_OPERATIONS = {
       op: "submit_job",
       submission: checkName(message, "submission"),
       name: checkName(message, "name"),
+      keep: optionalSeconds(message, "keep") ?? undefined,
+      main: optional(message, "main", isName),
       ...launchOf(message),
     }),
     reply: expecting("the id of a job", (value): value is JobId => isName(value)),

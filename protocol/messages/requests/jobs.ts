@@ -21,6 +21,7 @@ import {
 } from "../types/field_validators.ts";
 import { expecting, OBSERVE } from "../types/operation_table.ts";
 import { question, waiting } from "../types/operation_table_builders.ts";
+import { KEPT_CALL_REQUESTS } from "./kept_calls.ts";
 
 /** Number of jobs on a page of the list, unless the request has a `limit`. */
 const PAGE_JOBS = 50;
@@ -105,5 +106,6 @@ export const JOB_REQUESTS = {
     mayWait: true,
   },
   cancel_job: waiting("cancel_job", parseJob, expecting("a job", isSummary)),
+  ...KEPT_CALL_REQUESTS,
   report_exit: waiting("report_exit", parseExit, () => null),
 } as const;

@@ -375,6 +375,15 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     },
     kind(same({ lines: [], next: 0 }), [null, { lines: [] }]),
   ],
+  get_kept_call: [
+    {
+      job: NAME,
+      key: or(null, TEXT),
+      after: or(0, WHOLE),
+      to_run: kind([...same(true, false), [undefined, true]]),
+    },
+    kind(same(null), [1, { number: 1 }]),
+  ],
   cancel_job: [{ job: NAME }, kind(same(JOB), [null, { id: "1" }])],
   report_exit: [{ job: NAME, code: kind(same(1), [1.5, "1", null]) }, NOTHING],
   get_error_cause: [{ keys: KEYS }, UNREAD],
@@ -540,7 +549,13 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     kind(same(REVOKED, { ...REVOKED, saved_in: [], unsaved: "why" }), [null, { ...REVOKED, workers: 1 }]),
   ],
 
-  submit_job: [{ ...JOB_LAUNCH, submission: NAME, name: NAME }, kind(same("0123abcd"), [null, 1])],
+  submit_job: [{
+    ...JOB_LAUNCH,
+    submission: NAME,
+    name: NAME,
+    keep: or(undefined, kind(same(1.5), [[1]])),
+    main: or(undefined, NAME),
+  }, kind(same("0123abcd"), [null, 1])],
 
   // Fan-out requests to workers and nannies
   broadcast: [{ msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR }, UNREAD],

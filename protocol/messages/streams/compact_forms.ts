@@ -79,8 +79,9 @@ function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
 const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   op: "task-finished",
   size: 13,
-  fits: ({ startstops, metadata, parts }) =>
-    startstops.at(-1)?.action === "compute" && isEmpty(metadata) && parts === undefined,
+  fits: ({ startstops, metadata, parts, cached }) =>
+    startstops.at(-1)?.action === "compute" && isEmpty(metadata) && parts === undefined &&
+    cached === undefined,
   write(message, to) {
     const { startstops } = message;
     const run = startstops.at(-1);
@@ -114,6 +115,7 @@ const taskFinished: CompactForm<TaskFinished> = { // hot: per task
     omissions: from.repeated() ?? undefined,
     metadata: EMPTY,
     parts: undefined,
+    cached: undefined,
   }),
 };
 

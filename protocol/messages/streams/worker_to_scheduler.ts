@@ -87,6 +87,8 @@ export interface TaskFinished {
   readonly omissions?: number;
   /** Not in Dask: the size of each part, if the result is in parts and this worker computed it. */
   readonly parts?: readonly ReportedPart[];
+  /** Not in Dask: the function was not called, because a cache had the result or made it unnecessary. */
+  readonly cached?: true;
 }
 
 /** Worker → scheduler: a task failed. */
@@ -244,10 +246,11 @@ function parseTaskFinished(message: RawMessage): TaskFinished { // hot: per task
   checkNumber(message, "run_id");
   checkSize(message, "nbytes");
   checkName(message, "typename");
-  const { result, checksum, omissions, parts } = message as {
+  const { result, checksum, omissions, parts, cached } = message as {
     readonly [Field in keyof TaskFinished]?: unknown;
   };
   if (parts !== undefined && !areReportedParts(parts)) refuse(message, "parts", "a list of sizes");
+  if (cached !== undefined && cached !== true) refuse(message, "cached", "true");
   if (omissions !== undefined && !Number.isInteger(omissions)) refuse(message, "omissions", "an integer");
   if (checksum !== undefined && !Number.isInteger(checksum)) refuse(message, "checksum", "an integer");
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");

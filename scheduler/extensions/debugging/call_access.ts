@@ -1,7 +1,8 @@
 /** Decides who may have the call of a task, and whether its inputs can still be had. */
 
-import type { CallRefusal, InputPosition } from "../../../protocol/messages/requests/debugging.ts";
+import type { CallRefusal, InputPosition, TaskCall } from "../../../protocol/messages/requests/debugging.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { NativeSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Exposure, State, type TaskState } from "../../state/model/task_state.ts";
 import { FAILURES_MAX } from "./failed_inputs.ts";
@@ -54,6 +55,14 @@ export function whyRefused(
   }
   const hasEnded = ts.state === State.ERRED || ts.exposure !== Exposure.NONE;
   return hasEnded ? undefined : `it has not ended; its state is "${ts.stateName}"`;
+}
+
+/** Returns the call of a TypeScript task, with the keys of its inputs in place of their values. */
+export function callOf(m: SchedulerMachine, ts: TaskState): Omit<TaskCall, "inputs"> & { keys: Key[] } {
+  const [hash, args] = ts.runSpec as NativeSpec;
+  const { attempt = ts.failures + 1, worker = null } = ts.failure ?? {};
+  const body = m.extensions.functionBody(hash) as Uint8Array;
+  return { key: keyText(ts.key), attempt, worker, body, args, ...inputPositions(ts) };
 }
 
 /** Returns the keys of a task's inputs, and where each goes in the arguments. */

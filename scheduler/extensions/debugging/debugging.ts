@@ -2,7 +2,6 @@
 
 import type { CallRefusal, TaskCall } from "../../../protocol/messages/requests/debugging.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { NativeSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { BorrowCall } from "../../state/model/extension_requests.ts";
@@ -12,10 +11,14 @@ import { stopDeferring } from "../../state/transitions/lost_results.ts";
 import { wait } from "../coordination/request_helpers.ts";
 import { culpritOf } from "../../state/dispatch/task_messages.ts";
 import { resolveKey } from "../dashboard/task_page.ts";
-import { hasValue, inputGone, inputPositions, sourcesOf, whyRefused } from "./call_access.ts";
+import { callOf, hasValue, inputGone, sourcesOf, whyRefused } from "./call_access.ts";
 import { FailedInputs } from "./failed_inputs.ts";
 import { failureFacts } from "./failure_facts.ts";
 import { Holds } from "./holds.ts";
+import { KeptCalls, keptTask } from "./kept_calls.ts";
+import { findJob } from "../jobs/job_requests.ts";
+import type { Job } from "../../state/model/job.ts";
+import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import { ADMINISTRATOR, type Caller } from "../../state/model/ownership.ts";
 
 const UNKNOWN = "the scheduler does not know it. A task is forgotten once its Futures and those of its " +
@@ -39,11 +42,8 @@ class Loan {
   readonly missing: Set<TaskState>;
 
   constructor(m: SchedulerMachine, id: number, ts: TaskState, sources: ReadonlySet<TaskState>) {
-    const [hash, args] = ts.runSpec as NativeSpec;
-    const { attempt = ts.failures + 1, worker = null } = ts.failure ?? {};
-    const body = m.extensions.functionBody(hash) as Uint8Array;
     this.ts = ts;
-    this.call = { id, key: keyText(ts.key), attempt, worker, body, args, ...inputPositions(ts) };
+    this.call = { id, ...callOf(m, ts) };
     this.sources = sources;
     this.missing = new Set(ts.dependencies.list.filter(({ state }) => state !== State.MEMORY));
   }
@@ -52,7 +52,8 @@ class Loan {
 /** The scheduler's part of debugging. */
 export class Debugging implements Extension {
   readonly #holds = new Holds<object>();
-  readonly #failedInputs = new FailedInputs(this.#holds);
+  readonly #failedInputs = new FailedInputs(this.#holds, (holder) => !(holder instanceof Loan));
+  readonly #keptCalls = new KeptCalls(this.#holds);
   readonly #loans = new Map<number, Loan>();
 
   /** Handlers of requests, by operation. */
@@ -60,14 +61,38 @@ export class Debugging implements Extension {
     failure_facts: (m, { key, caller = ADMINISTRATOR }) => failureFacts(m, key, caller),
     borrow_call: (m, request, ask) => this.#lend(m, request, request.caller ?? ADMINISTRATOR, ask),
     return_call: (m, { id }) => this.#endLoan(m, id),
+    get_kept_call: (m, request) => keptTask(findJob(m, request.job), request),
+    inputs_copied: (m, { number, inputs }) => {
+      this.#keptCalls.inputsCopied(m, number, inputs);
+      return null;
+    },
   };
 
   taskFailed(m: SchedulerMachine, ts: TaskState): void {
     this.#failedInputs.keep(m, ts);
+    this.#keptCalls.keep(m, ts);
   }
 
-  tasksRetried(m: SchedulerMachine, tasks: Iterable<TaskState>): void {
+  tasksRetried(m: SchedulerMachine, given: Iterable<TaskState>): void {
+    const tasks = [...given];
+    for (const ts of tasks) this.#keptCalls.discard(m, ts);
     this.#failedInputs.makeWayForRetry(m, tasks);
+  }
+
+  jobEnded(): void {
+    this.#keptCalls.findExpiry();
+  }
+
+  jobDropped(m: SchedulerMachine, job: Job): void {
+    this.#keptCalls.dropAll(m, job);
+  }
+
+  get deadline(): number { // hot: per batch
+    return this.#keptCalls.deadline;
+  }
+
+  tick(m: SchedulerMachine): void {
+    this.#keptCalls.tick(m);
   }
 
   resultOutdated(m: SchedulerMachine, ts: TaskState): void {
@@ -75,7 +100,8 @@ export class Debugging implements Extension {
   }
 
   /** Keeps inputs again. The journal lists them as results that workers hold. */
-  restore(m: SchedulerMachine): void {
+  restore(m: SchedulerMachine, facts: StoredFacts): void {
+    this.#keptCalls.restore(m, facts);
     for (const ts of m.tasks.values()) if (ts.failure?.culprit === ts.key) this.#failedInputs.keep(m, ts);
   }
 

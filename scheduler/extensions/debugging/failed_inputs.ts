@@ -8,9 +8,9 @@
 
 import { sum } from "../../../internal/sum.ts";
 import { NO_PROGRAM, type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
-import { isExpendable } from "../../state/model/kept_inputs.ts";
+import { isExpendable, KEPT_INPUTS } from "../../state/model/kept_inputs.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
 import type { Holds } from "./holds.ts";
 
@@ -23,9 +23,12 @@ const [BYTES_MAX, MEMORY_SHARE] = [2 ** 30, 0.1];
 export class FailedInputs {
   readonly #holds: Holds<object>;
   readonly #byProgram = new Map<ProgramId, Set<TaskState>>();
+  readonly #givesWay: (holder: object) => boolean;
 
-  constructor(holds: Holds<object>) {
+  /** @param givesWay Whether a holder gives up a result so that its function can be called again. */
+  constructor(holds: Holds<object>, givesWay: (holder: object) => boolean) {
     this.#holds = holds;
+    this.#givesWay = givesWay;
   }
 
   /** Keeps those inputs of a task that fit. Pure ones come last, because they can be recomputed. */
@@ -62,7 +65,7 @@ export class FailedInputs {
   makeWayForRetry(m: SchedulerMachine, tasks: Iterable<TaskState>): void {
     const toRun = new Set(tasks);
     for (const ts of toRun) this.drop(m, ts);
-    if (this.#byProgram.size === 0) return;
+    if (!m.clients.has(KEPT_INPUTS)) return;
     for (const ts of toRun) { // also visits tasks added during the loop
       for (const input of ts.dependencies) {
         this.makeWayFor(m, input);
@@ -78,7 +81,7 @@ export class FailedInputs {
   makeWayFor(m: SchedulerMachine, ts: TaskState): void {
     if (ts.isData || ts.state !== State.MEMORY || !isExpendable(ts)) return;
     for (const holder of this.#holds.holdersOf(ts)) {
-      if (holder instanceof TaskState) this.#holds.remove(m, holder, ts);
+      if (this.#givesWay(holder)) this.#holds.remove(m, holder, ts);
     }
     if (!ts.needed) transition(m, ts, State.RELEASED);
   }

@@ -44,12 +44,12 @@ export class DetachedJobs implements Extension {
       workers.sort((a, b) => a.programCount - b.programCount || a.processing.size - b.processing.size);
       return { workers: workers.map(({ address }) => address) };
     },
-    open_job: (m, { submission, name, worker, access }): JobId | null => {
+    open_job: (m, { submission, name, worker, access, keeping }): JobId | null => {
       const ws = m.workers.get(worker);
       if (ws === undefined || !takesJobs(ws) || this.#jobOf(submission) !== undefined) return null;
       const { submitter } = access;
       const owner = submitter && { name: submitter.name, identity: submitter.identity };
-      const job = m.features.jobs.open({ name, owner, worker: ws.name });
+      const job = m.features.jobs.open({ name, owner, worker: ws.name, keeping });
       this.#submissions.set(job, submission);
       this.#assign(job, { ws, isRestored: false });
       this.#store(m, job, access);

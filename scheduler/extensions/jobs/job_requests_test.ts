@@ -26,7 +26,7 @@ Deno.test("list_jobs gives pages, running jobs first, and get_job finds a job by
     if (jobName === "etl") fixture.leave(client as ClientId, client === "c");
   }
   const shown = ({ jobs, total }: JobList) => [total, ...jobs.map(({ name, state }) => `${name} ${state}`)];
-  assertEquals(shown(fixture.list(0, 2)), [3, "long running", "etl finished"]);
+  assertEquals(shown(fixture.list(0, 2)), [3, "long running", "etl cancelled"]);
   assertEquals(shown(fixture.list(2, 2)), [3, "etl lost"]);
   const lost = fixture.askItself({ op: "list_jobs", offset: 0, limit: 9, state: "lost" }) as JobList;
   assertEquals(shown(lost), [1, "etl lost"]);

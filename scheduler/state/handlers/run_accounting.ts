@@ -21,7 +21,7 @@ export function recordRun( // hot: per task
     if (step.action === "compute") compute = (compute ?? 0) + step.stop - step.start;
     else if (step.action === "transfer") transfer += step.stop - step.start;
   }
-  m.features.jobs.taskRan(ts, ws, compute, hasFailed);
+  if (hasFailed || message.cached !== true) m.features.jobs.taskRan(ts, ws, compute, hasFailed);
   if (hasFailed && ts.state !== State.ERRED) return m.extensions.taskRetried(m, ts, ws, message);
   const totals = m.groups.totalsOf(ts.group);
   totals.compute += compute ?? 0;

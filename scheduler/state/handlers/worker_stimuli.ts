@@ -109,6 +109,7 @@ export function finishRun(m: SchedulerMachine, ts: TaskState, ws: WorkerState, m
     return m.recommendations.add(ts, State.RELEASED);
   }
   if (ts.limit !== null) noteRunStart(m, ts, message);
+  if (message.cached === true) m.features.jobs.cacheHit(ts);
   transition(m, ts, State.MEMORY, message);
   if (ts.mayHaveStarted) noteSeen(m, ts); // its side effects are a trace of its inputs
   recordRun(m, ts, ws, message);

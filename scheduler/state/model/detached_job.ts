@@ -3,6 +3,7 @@
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
 import type { JobOwner } from "./job.ts";
+import type { Keeping, KeptCallRequest } from "./kept_call.ts";
 
 /** The certificate that submitted a job. All of this is public. */
 export interface Submitter extends JobOwner {
@@ -53,5 +54,7 @@ export type DetachedJobRequest =
     readonly name: string;
     readonly worker: Address;
     readonly access: ProgramAccess;
+    readonly keeping?: Keeping | null;
   }
+  | KeptCallRequest
   | { readonly op: "abandon_job"; readonly job: JobId; readonly reason: string };

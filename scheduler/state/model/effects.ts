@@ -132,6 +132,8 @@ export interface WorkerLoss {
 export type SchedulerEvent =
   | { readonly event: "job-program-assigned"; readonly job: JobId; readonly access: ProgramAccess }
   | { readonly event: "job-program-ended"; readonly job: JobId }
+  /** The shell must fetch these results, and answer with the request `inputs_copied`. */
+  | { readonly event: "copy-inputs"; readonly number: number; readonly keys: readonly Key[] }
   | { readonly event: "client-added"; readonly client: ClientId }
   | { readonly event: "client-removed"; readonly client: ClientId }
   /** The client's connection broke. The keys that it wants are kept for `seconds`. */

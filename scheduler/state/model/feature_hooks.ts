@@ -134,6 +134,8 @@ export type Admission = (bytes: number, hash?: FunctionHash, key?: Key) => strin
 
 /** Counts the scheduler's memory that each program's tasks take, and refuses tasks that do not fit. */
 export interface TaskMemoryHooks {
+  /** Bytes that the tasks of all programs leave of the limit. */
+  readonly free: number;
   /** Returns the bytes of a task that has not run. */
   estimate(key: Key, argumentBytes: number, dependencies: number): number;
   /** Begins to admit the new tasks of a message. They must be added before the next message. */

@@ -14,6 +14,8 @@ import type {
   StepTotals,
 } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
+import { inputHint } from "./input_hints.ts";
+import type { Keeping, KeptCall } from "./kept_call.ts";
 
 /** Maximum number of functions that a job counts separately. */
 export const FUNCTIONS_MAX = 100;
@@ -21,8 +23,10 @@ export const FUNCTIONS_MAX = 100;
 const OTHERS = "(others)";
 /** Number of slowest runs that a job keeps. */
 export const SLOWEST_MAX = 10;
-/** Number of first failures that a job keeps. */
-export const FAILURES_MAX = 20;
+/** Number of failures that a job lists of one function. */
+export const FUNCTION_FAILURES_MAX = 20;
+/** Number of failures that a job lists in all. It leaves room for one of each function. */
+export const FAILURES_MAX = 120;
 /** Maximum characters of a name or key in a record. */
 export const NAME_MAX = 300;
 
@@ -42,6 +46,8 @@ export interface JobOrigin {
   readonly owner: JobOwner | null;
   /** Name of the worker that runs the program of a detached job; null for other jobs. */
   readonly worker: string | null;
+  /** How a detached job keeps its failed tasks. Default: it keeps none. */
+  readonly keeping?: Keeping | null | undefined;
 }
 
 /** What has become of a task; see `TaskCounts`. */
@@ -74,6 +80,8 @@ export class Tally {
   readonly cancelled: Counter = new Counter(this, "cancelled");
   /** Number of failures after which the task ran again. */
   retried = 0;
+  /** Number of the done tasks that a cache has answered, or made unnecessary. */
+  cached = 0;
   /** Number of runs whose duration is known. */
   runs = 0;
   /** Total duration of those runs. */
@@ -86,7 +94,7 @@ export class Tally {
 
   /** Returns the present numbers. */
   totals(): FunctionTotals {
-    const { name, pending, done, failed, skipped, cancelled, retried, runs, seconds } = this;
+    const { name, pending, done, failed, skipped, cancelled, retried, cached, runs, seconds } = this;
     return {
       name,
       pending: pending.size,
@@ -95,13 +103,14 @@ export class Tally {
       skipped: skipped.size,
       cancelled: cancelled.size,
       retried,
+      cached,
       runs,
       seconds,
     };
   }
 }
 
-/** One job. Only `features/jobs/` writes its fields. */
+/** One job. Only `features/jobs/` writes its fields, except `kept`. */
 export class Job implements JobOrigin {
   readonly id: JobId;
   /** Orders jobs by their start, whatever the clock did. */
@@ -109,12 +118,13 @@ export class Job implements JobOrigin {
   readonly name: string;
   readonly owner: JobOwner | null;
   readonly worker: string | null;
+  readonly keeping: Keeping | null;
   /** Start in seconds since the epoch. */
   readonly started: number;
   /** End in seconds since the epoch; null while the job runs. */
   ended: number | null = null;
   state: JobState = "running";
-  /** Why the job was cancelled or lost; else empty. It is set as soon as the program is lost. */
+  /** Who cancelled the job, or why it was lost; else empty. It is set as soon as the program is lost. */
   reason = "";
   /** Exit code of the program; null if it is not known. */
   exitCode: number | null = null;
@@ -132,23 +142,36 @@ export class Job implements JobOrigin {
   pending = 0;
   /** The slowest runs, slowest first. Replaced at each change. */
   slowest: readonly JobRun[] = [];
-  /** The first tasks that failed and were not retried since, oldest first. Replaced at each change. */
+  /** Examples of the tasks that failed and were not retried since, oldest first. Replaced at each change. */
   failures: readonly JobFailure[] = [];
+  /** Copies of its failed tasks, by the keys that users see (`extensions/debugging/kept_calls.ts`). */
+  readonly kept: Map<string, KeptCall> = new Map();
   /** Whether the record has changed since the journal last read it. */
   hasChanged = false;
 
-  constructor(id: JobId, number: number, { name, owner, worker }: JobOrigin, started: number) {
+  constructor(
+    id: JobId,
+    number: number,
+    { name, owner, worker, keeping = null }: JobOrigin,
+    started: number,
+  ) {
     this.id = id;
     this.number = number;
     this.name = shortened(name, NAME_MAX);
     this.owner = owner;
     this.worker = worker;
+    this.keeping = keeping;
     this.started = started;
   }
 
   /** Whether the program runs on a worker. */
   get isDetached(): boolean {
     return this.worker !== null;
+  }
+
+  /** When its kept tasks are dropped, in seconds since the epoch; null while it runs, or if it keeps none. */
+  get keptUntil(): number | null {
+    return this.ended === null || this.keeping === null ? null : this.ended + this.keeping.seconds;
   }
 
   /** Whether one of its programs is connected, or may reconnect. */
@@ -170,14 +193,15 @@ export class Job implements JobOrigin {
   /** Returns the job's row in the list of jobs. */
   summary(): JobSummary {
     const { id, name, owner, state, started, ended, worker, exitCode } = this;
-    const tasks = { pending: 0, done: 0, failed: 0, skipped: 0, cancelled: 0, retried: 0 };
-    for (const { pending, done, failed, skipped, cancelled, retried } of this.tallies.values()) {
+    const tasks = { pending: 0, done: 0, failed: 0, skipped: 0, cancelled: 0, retried: 0, cached: 0 };
+    for (const { pending, done, failed, skipped, cancelled, retried, cached } of this.tallies.values()) {
       tasks.pending += pending.size;
       tasks.done += done.size;
       tasks.failed += failed.size;
       tasks.skipped += skipped.size;
       tasks.cancelled += cancelled.size;
       tasks.retried += retried;
+      tasks.cached += cached;
     }
     const isOutlived = state === "running" && this.isClosed;
     const reason = isOutlived ? "its program has ended, but some of its tasks are still needed" : this.reason;
@@ -196,6 +220,16 @@ export class Job implements JobOrigin {
   /** Returns the whole record, with its errors. */
   record(): JobRecord {
     const functions = Array.from(this.tallies.values(), (tally) => tally.totals());
-    return { ...this.summary(), functions, slowest: this.slowest, failures: this.failures };
+    const { slowest, failures, kept: { size: keptTasks } } = this;
+    const hasIndex = [...slowest, ...failures].some(({ index }) => index !== undefined);
+    return {
+      ...this.summary(),
+      functions,
+      slowest,
+      failures,
+      keptTasks,
+      keptUntil: keptTasks === 0 ? null : this.keptUntil,
+      inputHint: inputHint(keptTasks === 0 ? undefined : this.id, hasIndex),
+    };
   }
 }

@@ -70,6 +70,8 @@ export interface JobHooks {
   refused(cs: ClientState, key: Key, name: string, error: ErrorPayload, parent?: Key | null): void;
   /** A task has changed its state. */
   taskMoved(ts: TaskState): void;
+  /** A task is about to get a result for which its function was not called, because of a cache. */
+  cacheHit(ts: TaskState): void;
   /** A run has ended, and its task has its new state. `seconds` is undefined if the duration is not known. */
   taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void;
   /** Returns the rows that the latest run of a Bag's task has reported. */

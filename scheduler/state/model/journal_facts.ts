@@ -117,7 +117,7 @@ export interface TaskOptionsFact {
   readonly submitterIdentity?: string | null;
 }
 
-/** The definitions of a page of tasks. All fields but the last two have one entry per task. */
+/** The definitions of a page of tasks. All fields but the last three have one entry per task. */
 export interface TasksFact {
   /** Numbers of the tasks, which are never reused. */
   readonly numbers: readonly number[];
@@ -141,6 +141,8 @@ export interface TasksFact {
   readonly optionSets: readonly TaskOptionsFact[];
   /** Hashes of the functions that the tasks share; null for Python tasks and scattered values. */
   readonly functionHashes: readonly (FunctionHash | null)[];
+  /** For each of those, the label that its tasks were submitted with; null for none. Default: none. */
+  readonly labels?: readonly (string | null)[];
 }
 
 /** What has changed about a task since it was submitted, apart from its result. */
@@ -224,6 +226,8 @@ export interface JobFact {
   readonly name: string;
   readonly owner: { readonly name: string; readonly identity: string } | null;
   readonly worker: string | null;
+  /** Absent if the job keeps no failed tasks. */
+  readonly keeping?: { readonly seconds: number; readonly main: string };
   readonly started: number;
   readonly ended: number | null;
   readonly state: "running" | "finished" | "failed" | "cancelled" | "lost";
@@ -232,7 +236,7 @@ export interface JobFact {
   readonly isClosed: boolean;
   readonly programs: readonly (readonly [program: string, isConnected: boolean])[];
   readonly functions: readonly (
-    & { readonly name: string }
+    & { readonly name: string; readonly cached?: number }
     & Readonly<Record<CounterFact[2] | "retried" | "runs" | "seconds", number>>
   )[];
   /** Absent if the job has no Bag. */
@@ -242,9 +246,26 @@ export interface JobFact {
   readonly slowest: readonly (NamedTaskFact & { readonly seconds: number; readonly hasFailed: boolean })[];
 }
 
-/** The first failures of a job. `JobFailure` describes the fields. */
+/** The listed failures of a job. `JobFailure` describes the fields. */
 export interface JobFailuresFact {
   readonly failures: readonly (NamedTaskFact & { readonly time: number; readonly error: string | null })[];
+}
+
+/** A failed task that a detached job keeps. `KeptCall` describes the fields. */
+export interface KeptCallFact {
+  readonly number: number;
+  readonly key: string;
+  readonly function: string;
+  readonly index: number | null;
+  readonly error: string;
+  readonly attempt: number;
+  readonly worker: Address | null;
+  readonly body: Uint8Array;
+  readonly args: Uint8Array | Serialized;
+  readonly positions: readonly (readonly [input: number, ...path: (string | number)[]])[];
+  readonly inputs: readonly Serialized[];
+  readonly mayRerun: boolean;
+  readonly bytes: number;
 }
 
 /** A line of a job's console output. `JobLine` describes the fields. */
@@ -280,6 +301,7 @@ export interface FactKinds {
   /** The reply to the last request in a slot that must not be handled twice. */
   "reply": [id: [client: ClientId, slot: number], value: { number: number; reply: unknown }];
   "worker": [id: [address: Address], value: WorkerFact];
+  /** Only 0.3 wrote `labels`. */
   "function": [id: [hash: FunctionHash], value: { body: Uint8Array; labels?: Labels }];
   /** A client sent a function, and may use it again without sending it. */
   "function-owner": [id: [hash: FunctionHash, client: ClientId], value: Marker];
@@ -291,6 +313,7 @@ export interface FactKinds {
   "job-output": [id: [job: string], value: { end: number; programLines: number }];
   "job-lines": [id: [job: string, position: number], value: { lines: readonly OutputLineFact[] }];
   "detached-job": [id: [job: string], value: DetachedJobFact];
+  "kept-call": [id: [job: string, number: number], value: KeptCallFact];
   "fire-and-forget": [id: [key: Key], value: Marker];
   "dataset": [id: [name: Key], value: { data: unknown; keys: readonly Key[] }];
   "variable": [id: [name: Key], value: SharedValue];
@@ -349,6 +372,7 @@ export const FACT_KINDS: ReadonlySet<string> = new Set(Object.keys(
     "job-output": true,
     "job-lines": true,
     "detached-job": true,
+    "kept-call": true,
     "fire-and-forget": true,
     "dataset": true,
     "variable": true,

@@ -367,6 +367,7 @@ function ownMessages(): unknown[] {
     { op: "explain", keys: ["inc-1"] },
     { op: "similar_keys", text: "inc" },
     { op: "get_call", key: "inc-1", to_run: true },
+    { op: "get_kept_call", job: "unnamed", key: "inc-1", after: 0, to_run: true },
     { op: "explain_failure", key: "inc-1" },
     { op: "unfinished_tasks", keys: ["inc-1"] },
     { op: "wanted_by_others", keys: ["inc-1"], client: "Client-fuzz" },

@@ -5,6 +5,7 @@
  * argument.
  */
 
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { readProgram } from "../../../cli/commands/job/upload.ts";
 import { loadCommOptions } from "../../../comm/core/options_from_config.ts";
@@ -147,6 +148,29 @@ async function submitDetachedJob(address: Address, security: Security, folder: F
   await pool.call(address, SCHEDULER_OPERATIONS.submit_job, request);
 }
 
+/** Runs a detached job to its end. It keeps a failed task, which has an input, for a thousand years. */
+async function failDetachedJob(address: Address, security: Security, folder: Folder): Promise<void> {
+  const source = `import { Client } from "@dask/distributed";
+    await using client = await Client.connect();
+    const reject = () => Promise.reject(Object.assign(new Error("no"), { stack: "Error: no" }));
+    await client.with({ key: "kept" }).submit(reject, 1, client.submit(() => "row")).exception();`;
+  const imports = { "@dask/distributed": import.meta.resolve("../../../mod.ts") };
+  folder.file("deno.json", JSON.stringify({ imports, lock: false }));
+  const program = encodeMsgpack(await readProgram(folder.file("failing.ts", source)));
+  await using pool = new ConnectionPool(await loadCommOptions(security, "client"));
+  const launch = {
+    program,
+    args: [],
+    env: {},
+    cwd: "/",
+    keep: 1000 * 365 * 86_400,
+    main: "file:///failing.ts",
+  };
+  const { submit_job, get_job } = SCHEDULER_OPERATIONS;
+  const job = await pool.call(address, submit_job, { submission: "failing", name: "failing", ...launch });
+  while ((await pool.call(address, get_job, { job })).state === "running") await delay(100);
+}
+
 async function writeGolden(target: string): Promise<void> {
   using folder = new Folder();
   const journal = `${folder.path}/journal`;
@@ -155,6 +179,7 @@ async function writeGolden(target: string): Promise<void> {
   await Worker.start(scheduler.address, { name: "golden", nthreads: 1, security });
   const client = await Client.connect(scheduler.address, { security });
   await runEarlierJob(scheduler.address, security);
+  await failDetachedJob(scheduler.address, security, folder);
   await submitDetachedJob(scheduler.address, security, folder);
   await submitJob(client, folder);
   await shareValues(client);

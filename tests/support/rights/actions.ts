@@ -66,10 +66,11 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     scheduler:
       `get_job_output explain_failure get_runspec get_job:private events:private get_task_stream:private
       feed:private >subscribe-topic:private /dashboard/output.json /dashboard/error.json /dashboard/input.json
-      /dashboard/job.json:private /info/main/exceptions.html /info/task/*.html:private get_call`,
+      /dashboard/job.json:private /info/main/exceptions.html /info/task/*.html:private get_call
+      get_kept_call`,
   },
   "Cancel a job": { scheduler: "cancel_job report_exit >cancel-keys:force" },
-  [REPLAY]: { scheduler: "get_call:replay" },
+  [REPLAY]: { scheduler: "get_call:replay get_kept_call:replay" },
   "Read logs": {
     scheduler: `logs get_logs worker_logs list_tokens dump_state get_cluster_state dump_cluster_state_to_url
       /dashboard/log.json /dashboard/refusals.json /info/main/logs.html /info/logs/*.html`,

@@ -27,6 +27,8 @@ const FAILURES: Readonly<Record<string, RegExp>> = {
   "client_pulse": /is not registered/,
   "register-worker": /already/,
   "submit_job": /lacks the working directory/,
+  "get_kept_call": /keeps no/,
+  "get_kept_call:replay": /keeps no/,
   "profile_tasks": /No task/,
   "/dashboard/profile.json": /No task/,
   "memory_sampler_stop": /KeyError/,

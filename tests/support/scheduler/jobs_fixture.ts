@@ -13,8 +13,8 @@ import { namedGraph, taskErred, taskFinished } from "./scheduler_simulation.ts";
 
 /** Returns the counts that are not 0. */
 export function nonZero(counts: TaskCounts): Partial<TaskCounts> {
-  const { pending, done, failed, skipped, cancelled, retried } = counts;
-  const all = Object.entries({ pending, done, failed, skipped, cancelled, retried });
+  const { pending, done, failed, skipped, cancelled, retried, cached } = counts;
+  const all = Object.entries({ pending, done, failed, skipped, cancelled, retried, cached });
   return Object.fromEntries(all.filter(([, count]) => count !== 0));
 }
 

@@ -152,7 +152,14 @@ export const OutcomeKind = {
    * be recycled.
    */
   selfContained: 5,
+  /** Like `success`, for a task whose function was not called, because of a cache. */
+  cacheHit: 6,
 } as const;
+
+/** Whether an outcome of this kind has a result. */
+export function isSuccess(kind: unknown): boolean { // hot: per task
+  return kind === OutcomeKind.success || kind === OutcomeKind.selfContained || kind === OutcomeKind.cacheHit;
+}
 
 /**
  * A packed outcome. Times are in microseconds: `start` and `stop` count from the thread's time origin, and

@@ -13,6 +13,7 @@ import type { Programs } from "../programs.ts";
 import type { RunTasks } from "./messages.ts";
 import {
   Copied,
+  isSuccess,
   OutcomeKind,
   type PackedBytes,
   type PackedExtras,
@@ -229,15 +230,15 @@ export function unpackOutcome(
     : unpackPayload(bytes, row[9], row, 10, Copied.small);
   const start = (timeOrigin + row[2] / 1000) / 1000;
   const stop = (timeOrigin + row[3] / 1000) / 1000;
-  const isSelfContained = row[1] === OutcomeKind.selfContained;
-  if (row[1] === OutcomeKind.success || isSelfContained) {
+  if (isSuccess(row[1])) {
     return {
       kind: "success",
       key,
       runId,
       result: payload,
       files,
-      isSelfContained,
+      isSelfContained: row[1] === OutcomeKind.selfContained,
+      isCacheHit: row[1] === OutcomeKind.cacheHit,
       typename: row[4],
       start,
       stop,

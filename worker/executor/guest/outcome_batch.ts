@@ -57,9 +57,10 @@ export class OutcomeBatch<Large> {
     const own = spares === undefined || result instanceof SlicedPayload
       ? undefined
       : intoSpares(spares, result);
+    const kind = own === undefined ? OutcomeKind.success : OutcomeKind.selfContained;
     this.#add(
       slot,
-      own === undefined ? OutcomeKind.success : OutcomeKind.selfContained,
+      run.isCacheHit ? OutcomeKind.cacheHit : kind,
       start,
       stop,
       typename,

@@ -5,7 +5,13 @@ import { timeOrigin } from "../../../internal/async/clock.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import type { CallServer } from "../channel/actor_calls.ts";
 import { FilePayload } from "../../../runtime/memory/file_frames.ts";
-import { headerAt, OutcomeKind, type PackedBytes, type PackedOutcome } from "../channel/batch_format.ts";
+import {
+  headerAt,
+  isSuccess,
+  OutcomeKind,
+  type PackedBytes,
+  type PackedOutcome,
+} from "../channel/batch_format.ts";
 import type { SamplerReport, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { type TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import {
@@ -103,7 +109,7 @@ export abstract class GuestHandle<Large> {
     for (let i = 0; i < rows.length; i++) { // hot: per task
       const row = rows[i] as PackedOutcome;
       const task = row[1] === OutcomeKind.skipped ? undefined : runner.inSlot(row[0]);
-      const files = row[1] === OutcomeKind.success && row[5] !== "" ? this.#filesOf(row, bytes) : undefined;
+      const files = isSuccess(row[1]) && row[5] !== "" ? this.#filesOf(row, bytes) : undefined;
       batch.outcomes.push(task && unpackOutcome(task.request, row, bytes, zeroTime, runner.number, files));
       batch.slots.push(row[0]);
     }

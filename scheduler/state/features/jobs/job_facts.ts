@@ -16,8 +16,9 @@ import type { CounterFact, JobFact } from "../../model/journal_facts.ts";
 export function jobFact(job: Job): JobFact {
   const { number, name, owner, worker, started, ended, state, reason, exitCode, isClosed, slowest } = job;
   const functions = Array.from(job.tallies.values(), (tally) => {
-    const { name, pending, cancelled, done, failed, skipped, retried, runs, seconds } = tally.totals();
-    return { name, unfinished: pending + cancelled, done, failed, skipped, retried, runs, seconds };
+    const { name, pending, cancelled, done, failed, skipped, retried, cached, runs, seconds } = tally
+      .totals();
+    return { name, unfinished: pending + cancelled, done, failed, skipped, retried, cached, runs, seconds };
   });
   const times = { started, ended };
   const programs = [...job.programs];
@@ -26,6 +27,7 @@ export function jobFact(job: Job): JobFact {
     name,
     owner,
     worker,
+    ...job.keeping !== null && { keeping: job.keeping },
     ...times,
     state,
     reason,
@@ -59,6 +61,7 @@ export function restoredJob(id: string, fact: JobFact): Job {
     tally.failed.size = stored.failed;
     tally.skipped.size = stored.skipped;
     tally.retried = stored.retried;
+    tally.cached = stored.cached ?? 0;
     tally.runs = stored.runs;
     tally.seconds = stored.seconds;
     if (job.state !== "running") tally.job = null;

@@ -37,6 +37,8 @@ export class Jobs implements JobHooks, Feature {
    * Jobs that may have ended. That is decided after the stimulus, during which tasks are briefly released.
    */
   readonly #due = new Set<Job>();
+  /** The tallies that count a task as cached. It runs after all if the entry of a dependent is damaged. */
+  readonly #cachedIn = new WeakMap<TaskState, Set<Tally>>();
 
   constructor(m: SchedulerMachine) {
     this.#m = m;
@@ -98,7 +100,7 @@ export class Jobs implements JobHooks, Feature {
   noteLateExitCode(job: Job, exitCode: number): void {
     if (job.isDetached || !job.isClosed || job.exitCode !== null) return;
     job.exitCode = exitCode;
-    if (job.state === "finished") job.state = finalState(job);
+    if (job.state !== "running" && job.reason === "") job.state = finalState(job);
     this.#touch(job);
   }
 
@@ -118,7 +120,8 @@ export class Jobs implements JobHooks, Feature {
 
   refusal(cs: ClientState): string | undefined { // hot: per graph
     const job = this.of(cs);
-    if (job?.state !== "cancelled" || !(isTaskClient(cs.id) || this.#runBy(cs) === job)) return undefined;
+    if (job?.state !== "cancelled" || job.reason === "") return undefined;
+    if (!isTaskClient(cs.id) && this.#runBy(cs) !== job) return undefined;
     // A task that still runs is needed by another job, and so are the tasks that it submits.
     return this.#openerOf(cs)?.state === State.PROCESSING ? undefined : `its job was ${job.reason}`;
   }
@@ -225,12 +228,21 @@ export class Jobs implements JobHooks, Feature {
     if (addFailure(job, tally, ts, { worker, time, exception })) this.#storeFailures(job);
   }
 
+  cacheHit(ts: TaskState): void {
+    for (const { tally, outcome } of ts.counters) {
+      if (tally.job === null || outcome !== "pending") continue; // a lost result does not count again
+      tally.cached++;
+      this.#cachedIn.getOrInsertComputed(ts, () => new Set()).add(tally);
+    }
+  }
+
   // hot: per task
   taskRan(ts: TaskState, ws: WorkerState, seconds: number | undefined, hasFailed: boolean): void {
     for (const { tally } of ts.counters) {
       const { job } = tally;
       if (job === null) continue;
       if (hasFailed && ts.state !== State.ERRED) tally.retried++;
+      if (tally.cached > 0 && this.#cachedIn.get(ts)?.delete(tally) === true) tally.cached--;
       this.#touch(job);
       if (seconds === undefined) continue;
       tally.runs++;
@@ -375,8 +387,9 @@ export class Jobs implements JobHooks, Feature {
   }
 }
 
-function finalState({ reason, exitCode, tallies }: Job): JobState {
-  if (reason !== "") return "lost";
-  const hasFailedTasks = tallies.values().some(({ failed, skipped }) => failed.size + skipped.size > 0);
-  return hasFailedTasks || (exitCode ?? 0) !== 0 ? "failed" : "finished";
+function finalState(job: Job): JobState {
+  if (job.reason !== "") return "lost";
+  const { done, failed, skipped, cancelled } = job.summary().tasks;
+  if (failed + skipped > 0 || (job.exitCode ?? 0) !== 0) return "failed";
+  return done === 0 && cancelled > 0 ? "cancelled" : "finished";
 }

@@ -155,6 +155,7 @@ Deno.test("Jobs takes the state of a program that reports an exit code from that
   for (const [code, state] of [[0, "finished"], [3, "failed"]] as const) {
     const client = fixture.connect(`exit ${code}`);
     fixture.submit(client, ["load-1"]);
+    fixture.run("load-1");
     const cs = fixture.machine.clients.get(client);
     assert(cs !== undefined);
     fixture.machine.features.jobs.noteExitCode(cs, code);
@@ -223,6 +224,36 @@ Deno.test("Jobs ends a detached job only when it is closed, whatever its clients
   assertEquals([job.state, job.reason], ["lost", "its worker has left"]);
 });
 
+Deno.test("Jobs lists failures of each function and each distinct error, however many came before", () => {
+  const fixture = new JobsFixture();
+  const client = fixture.connect("etl");
+  const fail = (key: string, error: Error) => {
+    fixture.submit(client, [key]);
+    fixture.run(key, 1, error);
+    fixture.release(client, key);
+  };
+  for (let i = 0; i < 130; i++) fail(`load-${i}`, new Error(i < 60 ? "HTTP 404" : `Bad row ${i}`));
+  fail("load-200", new Error("HTTP 500"));
+  fail("load-201", new TypeError("HTTP 404"));
+  for (let i = 0; i < 6; i++) fail(`save-${i}`, new Error("HTTP 404"));
+  fixture.leave(client);
+  const listed = fixture.record("etl").failures.map(({ key }) => key as string);
+  assertEquals(listed.length, 26);
+  for (const key of ["load-0", "load-1", "load-60", "load-61", "load-200", "load-201", "save-0", "save-5"]) {
+    assert(listed.includes(key), `${key} is not in ${listed}`);
+  }
+});
+
+Deno.test("Jobs ends a job as cancelled if all its tasks were, unless its program then fails", () => {
+  const fixture = new JobsFixture();
+  const client = fixture.connect("etl");
+  fixture.submit(client, ["load-1", "load-2"]);
+  fixture.leave(client);
+  assertEquals(fixture.status("etl"), ["cancelled", { cancelled: 2 }]);
+  fixture.askItself({ op: "report_exit", job: "etl", code: 1 });
+  assertEquals(fixture.status("etl")[0], "failed");
+});
+
 Deno.test("Jobs bounds the size of a record", () => {
   const fixture = new JobsFixture();
   const client = fixture.connect("n".repeat(1000));
@@ -240,7 +271,7 @@ Deno.test("Jobs bounds the size of a record", () => {
   ]);
   assertEquals([slowest.length, slowest[0]?.seconds, failures.length], [SLOWEST_MAX, 119, FAILURES_MAX]);
   assertMatch(failures[0]?.error ?? "", /^Error: m+…\n +at [^]*\nCaused by: Error: c/);
-  assert(JSON.stringify(record).length < 110_000);
+  assert(JSON.stringify(record).length < 450_000);
 });
 
 Deno.test("Jobs keeps the running jobs, the detached ones and the latest of 10,000 short programs", () => {

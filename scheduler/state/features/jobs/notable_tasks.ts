@@ -1,12 +1,19 @@
-/** The tasks that a job's record names: its slowest runs and its first failures. */
+/** The tasks that a job's record names: its slowest runs, and examples of its failures. */
 
 import { shortened } from "../../../../internal/shortened.ts";
-import type { JobTask } from "../../../../protocol/messages/monitoring/jobs.ts";
+import type { JobFailure, JobTask } from "../../../../protocol/messages/monitoring/jobs.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
 import { errorText } from "../../../../protocol/values/errors/error_text.ts";
-import { FAILURES_MAX, type Job, NAME_MAX, SLOWEST_MAX, type Tally } from "../../model/job.ts";
+import {
+  FAILURES_MAX,
+  FUNCTION_FAILURES_MAX,
+  type Job,
+  NAME_MAX,
+  SLOWEST_MAX,
+  type Tally,
+} from "../../model/job.ts";
 import type { ErrorPayload } from "../../model/task_details.ts";
 import type { TaskState } from "../../model/task_state.ts";
 
@@ -30,17 +37,47 @@ export function addRun( // hot: per task
   job.slowest = job.slowest.toSpliced(place, 0, run).slice(0, SLOWEST_MAX);
 }
 
-/** Lists a failure if it is among the job's first. Returns whether it is. */
+/**
+ * Lists a failure. If the list is full, the newest failure of the most common kind makes room, which may be
+ * this one. Returns whether it is listed.
+ */
 export function addFailure(
   job: Job,
   tally: Tally,
   task: Task,
   { worker, time, exception }: { worker: string; time: number; exception: ErrorPayload },
 ): boolean {
-  if (job.failures.length >= FAILURES_MAX) return false;
   const error = shortened(errorText(decodeError(exception)), ERROR_MAX);
-  job.failures = [...job.failures, { ...named(task, tally, worker), time, error }];
+  const failure = { ...named(task, tally, worker), time, error };
+  const all = [...job.failures, failure];
+  const own = all.filter((one) => one.function === tally.name);
+  const full = own.length > FUNCTION_FAILURES_MAX ? own : all.length > FAILURES_MAX ? all : undefined;
+  const dropped = full && newestOfMostCommon(full);
+  if (dropped === failure) return false;
+  job.failures = all.filter((one) => one !== dropped);
   return true;
+}
+
+/** What tells failures apart, from coarse to fine: function, class, message without numbers, and message. */
+type Kind = readonly [string, string, string, string];
+
+const kinds = new WeakMap<JobFailure, Kind>();
+
+function kindOf(failure: JobFailure): Kind {
+  return kinds.getOrInsertComputed(failure, () => {
+    const [headline = ""] = (failure.error ?? "").split("\n", 1);
+    return [failure.function, headline.replace(/:.*/, ""), headline.replace(/\d+/g, ""), headline];
+  });
+}
+
+/** Narrows failures down to their largest group at each level of {@linkcode Kind}. Ties go to the newest. */
+function newestOfMostCommon(failures: readonly JobFailure[]): JobFailure | undefined {
+  let group: readonly JobFailure[] = failures.toReversed();
+  for (const level of [0, 1, 2, 3] as const) {
+    group = Map.groupBy(group, (one) => kindOf(one)[level]).values()
+      .reduce((largest, other) => other.length > largest.length ? other : largest);
+  }
+  return group[0];
 }
 
 /** Replaces the error text of each listed failure. Returns whether any has changed. */

@@ -87,6 +87,10 @@ export class TaskMemory implements TaskMemoryHooks, Feature {
     this.#limit = limit;
   }
 
+  get free(): number {
+    return Math.max(this.#limit - this.#used, 0);
+  }
+
   estimate(key: Key, argumentBytes: number, dependencies: number): number { // hot: per task
     const records = this.#m.journal === null ? TASK_BYTES : TASK_BYTES + JOURNAL_BYTES;
     return records + key.length + argumentBytes + dependencies * DEPENDENCY_BYTES;

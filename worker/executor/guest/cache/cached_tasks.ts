@@ -50,10 +50,15 @@ export class CachedTasks {
   async run(args: unknown[], { call, checkStop }: CachedRun): Promise<unknown> {
     const [fn, [entry, dependents], places] = args.pop() as CachedCall;
     const { skipped } = this.#body;
-    if (dependents !== null && !await this.#isNeededBy(dependents)) return skipped;
+    const task = currentTask() as CurrentTask & CachedTaskInfo;
+    const hit = (value: unknown) => {
+      task.noteCacheHit();
+      return value;
+    };
+    if (dependents !== null && !await this.#isNeededBy(dependents, task)) return hit(skipped);
     // deno-lint-ignore no-console -- the console of a task writes to the worker's log
     const stored = entry === null ? undefined : await this.#cache.read(entry, (text) => console.warn(text));
-    if (stored !== undefined) return deserializeValue(stored);
+    if (stored !== undefined) return hit(deserializeValue(stored));
     const missing = places.flatMap((path, index) => valueAt(args, path) === skipped ? index : []);
     if (missing.length > 0) throw new InputsSkipped(missing.slice(0, REPORTED_MAX));
     checkStop();
@@ -68,8 +73,7 @@ export class CachedTasks {
     return deserializeValue(result);
   }
 
-  async #isNeededBy(dependents: readonly number[]): Promise<boolean> {
-    const { skipRule = 0 } = currentTask() as CurrentTask & CachedTaskInfo;
+  async #isNeededBy(dependents: readonly number[], { skipRule = 0 }: CachedTaskInfo): Promise<boolean> {
     if (skipRule === "never") return true;
     if (this.#known === undefined || this.#known.rule < skipRule) {
       this.#known = {

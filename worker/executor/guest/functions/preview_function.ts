@@ -4,8 +4,7 @@ import { inspect } from "node:util";
 import { shortened } from "../../../../internal/shortened.ts";
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";
 import { type CallLayout, ownArguments } from "../../../../protocol/messages/functions/call_layout.ts";
-import type { NestedPayload, PreviewRequest } from "../../../../protocol/messages/functions/input_preview.ts";
-import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import { payloadOf, type PreviewRequest } from "../../../../protocol/messages/functions/input_preview.ts";
 import { type ValueType, withClassesNamed } from "../../../../protocol/values/clone/value_types.ts";
 import { deserializeArguments, deserializeValue } from "../../../../protocol/values/serialize.ts";
 import { placeInputs } from "../../substitute_dependencies.ts";
@@ -15,21 +14,21 @@ const PREVIEW_MAX = 2000;
 const STYLE = { depth: 4, maxArrayLength: 10, maxStringLength: 200, breakLength: 100 };
 
 /** Returns a task's arguments as `console.log` would print them, shortened. */
-export function previewOf({ layout, args, positions, inputs }: PreviewRequest): string {
-  const values = withClassesNamed(new Map(layout.classes.map(standInFor)), () => {
-    const given = args instanceof Uint8Array ? args : payloadOf(args);
+export function previewOf(request: PreviewRequest): string {
+  return shortened(inspect(argumentsOf(request), STYLE), PREVIEW_MAX);
+}
+
+/** Decodes a task's arguments for display. Instances of the program's classes get empty classes. */
+export function argumentsOf({ layout, args, positions, inputs }: PreviewRequest): unknown[] {
+  return withClassesNamed(new Map(layout.classes.map(standInFor)), () => {
+    const given = args instanceof Uint8Array ? args : isolated(payloadOf(args));
     const all = deserializeArguments(given, ({ key }) => shownAs(`actor "${key}"`));
     placeInputs(all, positions, (index) => {
       const input = inputs[index] ?? "";
-      return typeof input === "string" ? shownAs(input) : deserializeValue(payloadOf(input));
+      return typeof input === "string" ? shownAs(input) : deserializeValue(isolated(payloadOf(input)));
     });
     return ownArguments(layout, all);
   });
-  return shortened(inspect(values, STYLE), PREVIEW_MAX);
-}
-
-function payloadOf({ header, frames }: NestedPayload): Serialized {
-  return isolated(new Serialized(header, frames));
 }
 
 function shownAs(text: string): object {

@@ -94,6 +94,8 @@ export class TaskRun {
   wasInterrupted = false;
   /** Promises for the task's stop and end. Set only if the task has a client, or has called an actor. */
   clientEnd: ClientEnd | undefined = undefined;
+  /** Whether a cache has answered the task, or made it unnecessary. */
+  isCacheHit = false;
   /** Whether the task has seceded. */
   hasSeceded = false;
   /** The object that `currentTask()` returns, created on first use. */
@@ -196,6 +198,10 @@ export class TaskInfo implements CurrentTask, CachedTaskInfo {
 
   get skipRule(): SkipRule | undefined {
     return this.#run.task[7]?.skipRule;
+  }
+
+  noteCacheHit(): void {
+    this.#run.isCacheHit = true;
   }
 
   /** Polls for a stop request on each read, for functions that never yield to the event loop. */
