@@ -1,6 +1,6 @@
 /**
  * Labels: the names under which functions are shown, where those differ from the names in their tasks' keys.
- * A label is sent beside its function's body, so it is part of no hash and no key.
+ * A label is sent with its function's tasks, so it is part of no hash and no key.
  */
 
 import { LABEL_LENGTH_MAX, type Labels } from "../../protocol/messages/types/run_spec.ts";
@@ -9,34 +9,51 @@ import { shortCallSite } from "./program/call_sites.ts";
 /** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
 export const NAMELESS = "lambda";
 
-/** Maximum number of sources whose labels are remembered. */
-const SOURCES_MAX = 1000;
+/** Maximum number of lines whose labels are remembered. */
+const LINES_MAX = 1000;
 /**
  * Maximum number of labels for one line. A program that generates functions would otherwise flood the views.
  */
 const PER_LINE_MAX = 9;
 
-const bySource = new Map<string, string>();
-/** Number of different sources that each line has submitted. */
-const counts = new Map<string, number>();
+/** For each line, the labels of the sources that it has submitted. */
+const byLine = new Map<string, Map<string, string>>();
 
 /**
- * Returns the label of an anonymous function: the line that first submitted its source, such as `main.ts:12`,
+ * Returns the label of an anonymous function: the line that submits it, such as `main.ts:12`,
  * or `lambda` if that is unknown. Further functions of the same line are numbered, as in `main.ts:12 #2`.
  *
  * @param entry The function of this package that was called; the call site is above it on the stack.
  */
 export function inlineLabel(source: string, entry: (...args: never[]) => unknown): string {
-  let label = bySource.get(source);
-  if (label !== undefined) return label;
-  if (bySource.size >= SOURCES_MAX) bySource.clear();
-  if (counts.size >= SOURCES_MAX) counts.clear();
   const line = shortCallSite(entry) ?? NAMELESS;
-  const count = (counts.get(line) ?? 0) + 1;
-  counts.set(line, count);
-  label = count === 1 ? line : count <= PER_LINE_MAX ? `${line} #${count}` : `${line} (others)`;
-  bySource.set(source, label);
+  if (byLine.size >= LINES_MAX) byLine.clear();
+  const labels = byLine.get(line) ?? new Map<string, string>();
+  let label = labels.get(source);
+  if (label !== undefined) return label;
+  if (labels.size === PER_LINE_MAX) return `${line} (others)`;
+  label = labels.size === 0 ? line : `${line} #${labels.size + 1}`;
+  byLine.set(line, labels.set(source, label));
   return label;
+}
+
+/** The labelled variants of each body. Using one again keeps what was derived from it. */
+const variants = new WeakMap<object, Map<string, object>>();
+
+/**
+ * Returns the body of an anonymous function with its {@linkcode inlineLabel}, and other bodies as they are.
+ * Functions with the same source share a body, but not a line.
+ */
+// hot: per function
+export function withLabel<Body extends { readonly name: string; readonly text?: string | undefined }>(
+  body: Body,
+  entry: (...args: never[]) => unknown,
+): Body {
+  if (body.name !== NAMELESS) return body;
+  const label = inlineLabel(body.text ?? "", entry);
+  const known = variants.get(body) ?? new Map<string, object>();
+  if (!known.has(label)) variants.set(body, known.set(label, { ...body, labels: [[NAMELESS, label]] }));
+  return known.get(label) as Body;
 }
 
 /** Returns the name under which a serialized function is shown. */

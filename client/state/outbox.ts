@@ -22,7 +22,7 @@ import {
 import { PART_SIZE } from "../../protocol/messages/types/message_splitting.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
-import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
+import { type HashedBody, labelIn } from "../../protocol/messages/types/run_spec.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
 import { isSameData } from "./deep_equal.ts";
@@ -121,11 +121,15 @@ export class Outbox {
       "A task is added to a graph that is not the last message in the outbox",
     );
     if (annotations.rerun === false && ++this.#onceTasks === ONCE_TASKS_MAX) this.endGraph();
-    if (!hasBody) graph.functions.push(fn.labels ? [fn.hash, fn.body, fn.labels] : [fn.hash, fn.body]);
+    if (!hasBody) graph.functions.push([fn.hash, fn.body]);
     const group = graph.groups.at(-1);
-    if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
-    else if (variant === undefined) graph.groups.push({ function: fn.hash, tasks: [row] });
-    else graph.groups.push({ function: fn.hash, tasks: [row], variant });
+    const label = fn.labels && labelIn(fn.labels, row[0]);
+    if (group?.function === fn.hash && group.variant === variant && group.label === label) {
+      group.tasks.push(row);
+    } else {
+      const fields = { ...variant !== undefined && { variant }, ...label !== undefined && { label } };
+      graph.groups.push({ function: fn.hash, tasks: [row], ...fields });
+    }
     if (this.#releases !== undefined) this.#noteBehind(row);
   }
 

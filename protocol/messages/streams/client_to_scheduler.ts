@@ -57,6 +57,7 @@ import { parseUpdateData } from "../types/update_data.ts";
 import {
   checkBodies,
   type HashedBody,
+  isLabel,
   isTaskArguments,
   type OpaqueSpec,
   type Reference,
@@ -84,6 +85,8 @@ export interface TaskGroupRows {
   readonly tasks: readonly TaskRow[];
   /** Index of the tasks' options in {@linkcode UpdateGraph.variants}. Default: the graph's `annotations`. */
   readonly variant?: number;
+  /** What to show in place of the name in the tasks' keys, such as `main.ts:12` for `lambda`. */
+  readonly label?: string;
 }
 
 /** Maximum number of {@linkcode UpdateGraph.variants}, because every part of a split graph repeats them. */
@@ -359,13 +362,14 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   checkAnnotations(annotations);
   const variants = message["variants"] === undefined ? undefined : checkVariants(message, annotations);
   for (const group of checkArray(message, "groups")) {
-    const { function: hash, tasks, variant } = (group ?? {}) as RawMessage;
+    const { function: hash, tasks, variant, label } = (group ?? {}) as RawMessage;
     if (variant !== undefined && (typeof variant !== "number" || variants?.[variant] === undefined)) {
       throw new MessageError(
         `Cannot handle "update-graph": a task's "variant" is not a valid index into "variants"`,
       );
     }
-    const raw = { op: "update-graph", function: hash, tasks };
+    const raw = { op: "update-graph", function: hash, tasks, label };
+    if (label !== undefined && !isLabel(label)) refuse(raw, "label", "a short text");
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task

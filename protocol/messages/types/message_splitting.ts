@@ -194,6 +194,7 @@ interface RawGroup {
   readonly function: unknown;
   readonly tasks: RawRow[];
   readonly variant?: unknown;
+  readonly label?: unknown;
 }
 
 /** Builds the groups of one part as rows are added. */
@@ -207,11 +208,12 @@ class PartGroups {
     this.#byFunction = mayRegroup ? new Map() : undefined;
   }
 
-  /** Adds a row, keeping the function and options of its original group. */
-  add(row: RawRow, { function: hash, variant }: RawMessage): void { // hot: per task
+  /** Adds a row, keeping the function, options and label of its original group. */
+  add(row: RawRow, { function: hash, variant, label }: RawMessage): void { // hot: per task
     let group = this.#current?.function === hash ? this.#current : this.#byFunction?.get(hash);
-    if (group === undefined || group.variant !== variant) {
-      group = variant === undefined ? { function: hash, tasks: [] } : { function: hash, tasks: [], variant };
+    if (group === undefined || group.variant !== variant || group.label !== label) {
+      const fields = { ...variant !== undefined && { variant }, ...label !== undefined && { label } };
+      group = { function: hash, tasks: [], ...fields };
       this.groups.push(group);
       this.#byFunction?.set(hash, group);
     }

@@ -16,6 +16,7 @@ import {
   type RawMessage,
   refuse,
 } from "./field_validators.ts";
+import { nameBeforeToken } from "./key_split.ts";
 import { keyFromWire } from "./keys.ts";
 
 /**
@@ -38,7 +39,7 @@ export type Reference = readonly [key: Key, ...path: readonly (string | number)[
  * A function body with its hash. Messages use arrays of these pairs, because V8 would create a hidden class
  * for each new hash used as a property name.
  */
-export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array, labels?: Labels];
+export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array];
 
 /**
  * What to show in place of the names in the keys of a function's tasks, such as `main.ts:12` for `lambda`.
@@ -49,14 +50,20 @@ export type Labels = readonly (readonly [name: string, label: string])[] | undef
 /** Maximum number of characters of a label. */
 export const LABEL_LENGTH_MAX = 200;
 
-function isLabel(pair: unknown): boolean {
-  return Array.isArray(pair) && pair.length === 2 && isString(pair[0]) && isString(pair[1]) &&
-    pair[1].length <= LABEL_LENGTH_MAX;
+/** Whether a value is a text that may be shown in place of a function's name. */
+export function isLabel(value: unknown): value is string {
+  return isString(value) && value.length <= LABEL_LENGTH_MAX;
+}
+
+/** Returns the label of the task `key`, from those of its function; undefined if its name is shown. */
+export function labelIn(labels: NonNullable<Labels>, key: Key): string | undefined { // hot: per task
+  const name = nameBeforeToken(key);
+  if (name === undefined) return labels.length === 1 ? labels[0]?.[1] : undefined;
+  return labels.find(([one]) => one === name)?.[1];
 }
 
 function isHashedBody(entry: unknown): boolean {
-  return Array.isArray(entry) && isString(entry[0]) && entry[1] instanceof Uint8Array &&
-    (entry.length === 2 || (entry.length === 3 && Array.isArray(entry[2]) && entry[2].every(isLabel)));
+  return Array.isArray(entry) && isString(entry[0]) && entry[1] instanceof Uint8Array && entry.length === 2;
 }
 
 /** Returns the bodies in the field `functions`. Throws {@linkcode MessageError} if it has something else. */

@@ -24,7 +24,7 @@ export class FunctionBody {
   readonly hash: FunctionHash;
   /** The body, see `docs/wire.md`. */
   readonly bytes: Uint8Array;
-  /** The labels that came with the body, by the name in the keys. */
+  /** The labels that a journal of 0.3 has for the body, by the name in the keys. Later ones are the tasks'. */
   readonly labels: ReadonlyMap<string, string> | undefined;
   /** Clients that sent the body and did not release it. */
   readonly owners: Set<ClientState> = new Set();
@@ -32,7 +32,7 @@ export class FunctionBody {
   readonly workers: Set<WorkerState> = new Set();
 
   /** Copies `bytes` if it is a view, so that it does not keep the whole message in memory. */
-  constructor(hash: FunctionHash, bytes: Uint8Array, labels: Labels) {
+  constructor(hash: FunctionHash, bytes: Uint8Array, labels?: Labels) {
     this.hash = hash;
     this.labels = labels && new Map(labels);
     this.bytes = bytes.byteLength < bytes.buffer.byteLength ? bytes.slice() : bytes;
@@ -71,11 +71,11 @@ export class FunctionBodies implements Extension {
     cs: ClientState | null,
     { functions }: Pick<UpdateGraph, "functions">,
   ): void {
-    for (const [hash, bytes, labels] of functions) {
+    for (const [hash, bytes] of functions) {
       let body = this.#bodies.get(hash);
       if (body === undefined) {
-        this.#bodies.set(hash, body = new FunctionBody(hash, bytes, labels));
-        m.journal?.record("function", [hash], { body: body.bytes, ...labels && { labels } });
+        this.#bodies.set(hash, body = new FunctionBody(hash, bytes));
+        m.journal?.record("function", [hash], { body: body.bytes });
       }
       if (cs === null || body.owners.has(cs)) continue;
       this.#addOwner(body, cs);

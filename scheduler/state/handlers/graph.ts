@@ -88,9 +88,16 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, graph: UpdateGrap
 }
 
 /** Refuses to create a task. Its Future is cancelled, and its job counts a failure. */
-function refuseRow(m: SchedulerMachine, cs: ClientState, hash: FunctionHash, key: Key, reason: string): void {
+function refuseRow(
+  m: SchedulerMachine,
+  cs: ClientState,
+  rows: TaskGroupRows,
+  key: Key,
+  reason: string,
+): void {
   m.outbox.cancelKey(cs, key, reason);
-  const label = m.extensions.functionLabel(hash, nameBeforeToken(key)) ?? taskName(key);
+  const label = rows.label ?? m.extensions.functionLabel(rows.function, nameBeforeToken(key)) ??
+    taskName(key);
   m.features.jobs.refused(cs, key, label, `The scheduler refused the task: ${reason}`);
 }
 
@@ -112,7 +119,7 @@ function withoutConflicts(m: SchedulerMachine, cs: ClientState, message: UpdateG
       if (reason === undefined) cs.refusedKeys.delete(row[0]);
       else {
         cs.refusedKeys.set(row[0], reason);
-        refuseRow(m, cs, group.function, row[0], reason);
+        refuseRow(m, cs, group, row[0], reason);
       }
       return reason === undefined;
     });
@@ -160,7 +167,7 @@ function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGra
       if (reason === "") {
         factory ??= new TaskFactory(m, cs, message);
         created.push(factory.make(group, row, created.length));
-      } else refuseRow(m, cs, group.function, row[0], reason);
+      } else refuseRow(m, cs, group, row[0], reason);
     }
   }
   factory?.end(created);
@@ -252,7 +259,7 @@ export function reasonOfUnknownInput(m: SchedulerMachine, cs: ClientState): stri
 
 function accept(m: SchedulerMachine, cs: ClientState, row: GraphRow): boolean {
   if (row.refusal === "") return true;
-  refuseRow(m, cs, row.group.function, row.key, row.refusal);
+  refuseRow(m, cs, row.group, row.key, row.refusal);
   return false;
 }
 
@@ -296,7 +303,7 @@ class TaskFactory {
   /** Creates the task at position `order` in the graph. */
   make(rows: TaskGroupRows, row: TaskRow, order: number): TaskState { // hot: per task
     const [key, args, references] = row;
-    const { function: hash, variant } = rows;
+    const { function: hash, variant, label } = rows;
     const details = variant === undefined ? this.#details : this.#variants?.[variant];
     assert(details !== undefined, "A task refers to an options variant that its graph lacks");
     assert(order >= 0, "A new task has no position in the order");
@@ -304,7 +311,7 @@ class TaskFactory {
     const { groups } = this.#m;
     const isPython = args instanceof Pickled;
     const spec: RunSpec = isPython ? args : [hash, args, references];
-    const group = isPython ? groups.ofName(key) : groups.ofFunction(hash, key);
+    const group = isPython ? groups.ofName(key) : groups.ofFunction(hash, key, label);
     const ts = this.#m.addTask(key, spec, group, this.#place.priority(order), details);
     if (row.length === 4) ts.mapIndex = row[3] as number;
     return ts;

@@ -39,7 +39,7 @@ export interface PrefixTotals {
 const NO_GROUPS: readonly TaskGroup[] = [];
 
 /**
- * The tasks of one function and name, or the Python tasks or scattered values whose keys have the same group
+ * The tasks of one function, name and label, or the Python tasks or scattered values whose keys have the same group
  * name.
  */
 export class TaskGroup {
@@ -88,6 +88,10 @@ export class TaskGroup {
    * same.
    */
   label: string;
+  /** The label that the tasks were submitted with, if any. */
+  givenLabel: string | undefined = undefined;
+  /** Tells the group apart from the others of its function. Owned by `TaskGroups`. */
+  id = "";
 
   constructor(
     hash: FunctionHash | null,

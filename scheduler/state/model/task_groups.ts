@@ -1,8 +1,8 @@
 /**
  * Assigns tasks to groups.
  *
- * Dask groups tasks by a part of the key. Native tasks are grouped by their function and by the name before
- * the token in their key. So two anonymous functions are two groups with separate durations, and so are two
+ * Dask groups tasks by a part of the key. Native tasks are grouped by their function, their label, and the name
+ * before the token in their key. So two anonymous functions are two groups with separate durations, and so are two
  * maps with different `key` options. Tasks whose whole keys the user chose form one group per function,
  * because each of them may have a different name.
  */
@@ -22,7 +22,7 @@ const HISTORY_MAX = 4096;
 const OTHERS = "(others)";
 
 /**
- * Returns the label of a function's tasks; undefined if the function is unknown.
+ * Returns the label of a function's tasks that were submitted without one; undefined if the function is unknown.
  *
  * @param name The name before the token in their keys; undefined if the user chose the whole keys.
  */
@@ -30,7 +30,7 @@ export type Labeller = (hash: FunctionHash, name: string | undefined) => string 
 
 /** The groups of one function. */
 interface FunctionGroups {
-  /** The groups by name. The group of the keys without a token is under the empty string. */
+  /** The groups by name, which a label follows on a second line. Keys without a token have the empty name. */
   readonly byName: Map<string, TaskGroup>;
   /** Number of groups that have tasks. */
   active: number;
@@ -127,20 +127,23 @@ export class TaskGroups {
     return (this.#ofFunctions.get(hash)?.active ?? 0) > 0;
   }
 
-  /** Returns the group for a new task `key` with a function. */
-  ofFunction(hash: FunctionHash, key: Key): TaskGroup { // hot: per task
+  /** Returns the group for a new task `key` with a function, and with the label that its client gave it. */
+  ofFunction(hash: FunctionHash, key: Key, label?: string): TaskGroup { // hot: per task
     let groups = this.#ofFunctions.get(hash);
     if (groups === undefined) this.#ofFunctions.set(hash, groups = { byName: new StringMap(), active: 0 });
     const name = nameBeforeToken(key);
-    let group = groups.byName.get(name ?? "");
+    const id = label === undefined ? name ?? "" : `${name ?? ""}\n${label}`;
+    let group = groups.byName.get(id);
     if (group === undefined) {
       group = new TaskGroup(hash, this.#newPrefix(name ?? keySplit(key)), undefined, this.#rules);
-      groups.byName.set(name ?? "", group);
+      group.id = id;
+      group.givenLabel = label;
+      groups.byName.set(id, group);
     } else if (group.isKept) {
       assert(group.taskCount === 0, "A group that is marked as empty has tasks");
       group.isKept = false;
     } else return group;
-    group.label = this.#labelOf(hash, name) ?? group.name;
+    group.label = label ?? this.#labelOf(hash, name) ?? group.name;
     groups.active++;
     this.#active++;
     return group;
@@ -149,7 +152,9 @@ export class TaskGroups {
   /** Labels the groups anew, after their functions were restored. */
   relabel(): void {
     for (const [hash, { byName }] of this.#ofFunctions) {
-      for (const [name, group] of byName) group.label = this.#labelOf(hash, name || undefined) ?? group.name;
+      for (const [name, group] of byName) {
+        group.label = group.givenLabel ?? this.#labelOf(hash, name || undefined) ?? group.name;
+      }
     }
   }
 
@@ -213,7 +218,7 @@ export class TaskGroups {
 
   #delete(group: TaskGroup): void {
     const { byName } = this.#groupsOf(group);
-    byName.delete(byName.get(group.name) === group ? group.name : "");
+    byName.delete(group.id);
     if (byName.size === 0) this.#ofFunctions.delete(group.function as FunctionHash);
   }
 

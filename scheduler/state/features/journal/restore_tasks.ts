@@ -47,7 +47,8 @@ function createTasks(m: JournaledMachine, page: TasksFact): TaskState[] {
   const tasks = page.keys.map((key, i) => {
     const [hash, work] = [at(page.functionHashes, at(page.functions, i)), at(page.arguments, i)];
     const spec = (hash === null ? work : [hash, work, at(page.references, i)]) as RunSpec | null;
-    const group = hash === null ? m.groups.ofName(key) : m.groups.ofFunction(hash, key);
+    const label = page.labels?.[at(page.functions, i)] ?? undefined;
+    const group = hash === null ? m.groups.ofName(key) : m.groups.ofFunction(hash, key, label);
     m.sequence = at(page.numbers, i);
     const ts = m.addTask(key, spec, group, at(page.priorities, i), at(options, at(page.options, i)));
     ts.mapIndex = page.mapIndexes?.[i] ?? -1;

@@ -5,7 +5,6 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { FunctionHash } from "../../../../protocol/messages/types/field_validators.ts";
 import { isNative } from "../../../../protocol/messages/types/run_spec.ts";
 import type {
   CounterFact,
@@ -16,6 +15,7 @@ import type {
   TasksFact,
 } from "../../model/journal_facts.ts";
 import type { TaskDetails } from "../../model/task_details.ts";
+import type { TaskGroup } from "../../model/task_group.ts";
 import { State, type TaskState } from "../../model/task_state.ts";
 import { counterFacts } from "../jobs/job_facts.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
@@ -158,11 +158,11 @@ class Distinct<Value> {
 
 function definitionsOf(entries: readonly Entry[]): TasksFact {
   const options = new Distinct<TaskOptionsFact>();
-  const hashes = new Distinct<FunctionHash | null>();
+  const groups = new Distinct<TaskGroup>();
   return {
     numbers: entries.map(({ ts }) => ts.sequence),
     keys: entries.map(({ ts }) => ts.key),
-    functions: entries.map(({ ts }) => hashes.indexOf(ts.group, (group) => group.function)),
+    functions: entries.map(({ ts }) => groups.indexOf(ts.group, (same) => same)),
     arguments: entries.map(({ ts: { runSpec } }) =>
       runSpec !== null && isNative(runSpec) ? runSpec[1] : runSpec
     ),
@@ -172,7 +172,8 @@ function definitionsOf(entries: readonly Entry[]): TasksFact {
     ...entries.some(({ ts }) => ts.mapIndex >= 0) && { mapIndexes: entries.map(({ ts }) => ts.mapIndex) },
     options: entries.map(({ details }) => options.indexOf(details, optionsFact)),
     optionSets: options.values,
-    functionHashes: hashes.values,
+    functionHashes: groups.values.map((group) => group.function),
+    labels: groups.values.map(({ givenLabel }) => givenLabel ?? null),
   };
 }
 
