@@ -2,6 +2,7 @@
 
 import type { Refusals } from "../../security/live/refusals.ts";
 import type { Comm } from "../../comm/core/comm.ts";
+import type { CertifiedPeer } from "../../comm/rpc/access_guard.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { JobList, JobOutput, JobRecord, JobSummary } from "../../protocol/messages/monitoring/jobs.ts";
 import type { JOB_REQUESTS } from "../../protocol/messages/requests/jobs.ts";
@@ -61,7 +62,7 @@ export function jobHandlers(
 }
 
 /** Returns why a peer may not run the code of a job. No access level replaces the owner's certificate. */
-function replayRefusal({ tls }: Pick<Comm, "tls">, { id, owner }: JobOwnership): string | undefined {
+function replayRefusal({ tls }: Pick<CertifiedPeer, "tls">, { id, owner }: JobOwnership): string | undefined {
   if (tls === undefined || tls.peer.identity === owner?.identity) return undefined;
   return `only the certificate that submitted job ${id} may replay its tasks, and that is not "${tls.peer.name}"`;
 }

@@ -28,7 +28,9 @@ export interface TaskCounts {
   readonly cancelled: number;
   /** Failures after which the task ran again. */
   readonly retried: number;
-  /** Those of the `done` tasks that did not run, because a cache had their results or made them unnecessary. */
+  /**
+   * Those of the `done` tasks that did not run, because a cache had their results or made them unnecessary.
+   */
   readonly cached: number;
 }
 

@@ -223,7 +223,9 @@ function canCopy(ts: TaskState): boolean {
     ts.dependencies.list.every(({ state, isActor }) => state === State.MEMORY && !isActor);
 }
 
-/** Returns the bytes that all copies may take. They give way to tasks, and to a journal whose disk is full. */
+/**
+ * Returns the bytes that all copies may take. They give way to tasks, and to a journal whose disk is full.
+ */
 function roomIn(m: SchedulerMachine): number {
   if (m.journal?.refusal !== undefined) return 0;
   return Math.min(BYTES_MAX, FREE_SHARE * m.features.taskMemory.free);

@@ -34,7 +34,9 @@ class Fixture extends JournalFixture {
     return error?.message ?? reply;
   }
 
-  /** Fails a task whose input has this size, and which the program has released. Returns the copy's number. */
+  /**
+   * Fails a task whose input has this size, and which the program has released. Returns the copy's number.
+   */
   fail(key: string, nbytes = 8): number {
     this.send(updateGraph([[`${key}-input`], [key, [`${key}-input`]]]), PROGRAM);
     this.send({ op: "client-releases-keys", keys: [`${key}-input`], client: PROGRAM }, PROGRAM);
@@ -89,7 +91,7 @@ Deno.test("KeptCalls keeps a copy beyond the task and a restart, until its time 
 Deno.test("KeptCalls drops the copy of a retried task, and holds back no input from a new call", () => {
   const f = new Fixture();
   f.copied(f.fail("x"));
-  f.handle({ op: "retry", ask: -1, keys: keys("x"), client: PROGRAM });
+  f.handle({ op: "retry", ask: -1, keys: keys("x") });
   assertEquals([f.task("x-input")?.stateName, f.stored], ["processing", 0]);
   f.finish("x-input");
   f.finish("x");

@@ -24,7 +24,9 @@ export class FunctionBody {
   readonly hash: FunctionHash;
   /** The body, see `docs/wire.md`. */
   readonly bytes: Uint8Array;
-  /** The labels that a journal of 0.3 has for the body, by the name in the keys. Later ones are the tasks'. */
+  /**
+   * The labels that a journal of 0.3 has for the body, by the name in the keys. Later ones are the tasks'.
+   */
   readonly labels: ReadonlyMap<string, string> | undefined;
   /** Clients that sent the body and did not release it. */
   readonly owners: Set<ClientState> = new Set();

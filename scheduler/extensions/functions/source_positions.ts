@@ -18,7 +18,10 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 /** Seconds that a profile waits for clients, which may be busy. */
 const ANSWER_SECONDS = 3;
 
-/** Returns the error of a failed task and its causes, with the files and lines that its submitter has reported. */
+/**
+ * Returns the error of a failed task and its causes, with the files and lines that its submitter has
+ * reported.
+ */
 export function locatedError(m: SchedulerMachine, { culprit, exception }: TaskFailure): RemoteErrorInfo {
   const [error, ts] = [decodeError(exception), m.tasks.get(culprit)];
   const places = ts && submitterOf(m, ts)?.places;

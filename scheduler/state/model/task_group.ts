@@ -39,8 +39,8 @@ export interface PrefixTotals {
 const NO_GROUPS: readonly TaskGroup[] = [];
 
 /**
- * The tasks of one function, name and label, or the Python tasks or scattered values whose keys have the same group
- * name.
+ * The tasks of one function, name and label, or the Python tasks or scattered values whose keys have the same
+ * group name.
  */
 export class TaskGroup {
   /** Hash of the tasks' function; `null` if they have none, such as values that clients stored on workers. */

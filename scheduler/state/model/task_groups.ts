@@ -1,10 +1,10 @@
 /**
  * Assigns tasks to groups.
  *
- * Dask groups tasks by a part of the key. Native tasks are grouped by their function, their label, and the name
- * before the token in their key. So two anonymous functions are two groups with separate durations, and so are two
- * maps with different `key` options. Tasks whose whole keys the user chose form one group per function,
- * because each of them may have a different name.
+ * Dask groups tasks by a part of the key. Native tasks are grouped by their function, their label, and the
+ * name before the token in their key. So two anonymous functions are two groups with separate durations, and
+ * so are two maps with different `key` options. Tasks whose whole keys the user chose form one group per
+ * function, because each of them may have a different name.
  */
 
 import { assert } from "../../../internal/assert.ts";
@@ -22,7 +22,8 @@ const HISTORY_MAX = 4096;
 const OTHERS = "(others)";
 
 /**
- * Returns the label of a function's tasks that were submitted without one; undefined if the function is unknown.
+ * Returns the label of a function's tasks that were submitted without one; undefined if the function is
+ * unknown.
  *
  * @param name The name before the token in their keys; undefined if the user chose the whole keys.
  */
