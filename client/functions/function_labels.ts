@@ -3,8 +3,9 @@
  * A label is sent with its function's tasks, so it is part of no hash and no key.
  */
 
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { LABEL_LENGTH_MAX, type Labels } from "../../protocol/messages/types/run_spec.ts";
-import { shortCallSite } from "./program/call_sites.ts";
+import { addCallSite, callingFiles, occurrencesOf, shortCallSite } from "./program/call_sites.ts";
 
 /** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
 export const NAMELESS = "lambda";
@@ -37,23 +38,58 @@ export function inlineLabel(source: string, entry: (...args: never[]) => unknown
   return label;
 }
 
-/** The labelled variants of each body. Using one again keeps what was derived from it. */
-const variants = new WeakMap<object, Map<string, object>>();
+/** What {@linkcode withLabel} needs of a function's body. */
+interface Unlabelled {
+  readonly hash: string;
+  readonly name: string;
+  readonly text?: string | undefined;
+}
+
+/** The functions that share one body. */
+interface Sharers {
+  /** The body with each of their labels. Using one again keeps what was derived from it. */
+  readonly byLabel: Map<string, Unlabelled>;
+  /** Number of function objects so far: a function literal in a loop makes one in each iteration. */
+  count: number;
+  /** The only labelled body, once a search has found that no other literal has this source. */
+  only: Unlabelled | undefined;
+}
+
+const sharers = new WeakMap<Unlabelled, Sharers>();
+
+/**
+ * Number of function objects after which the program's files are searched for their source. Finding an
+ * object's line costs as much as the rest of a submit, and a search as much as this many.
+ */
+const UNSEARCHED_MAX = 200;
 
 /**
  * Returns the body of an anonymous function with its {@linkcode inlineLabel}, and other bodies as they are.
  * Functions with the same source share a body, but not a line.
  */
 // hot: per function
-export function withLabel<Body extends { readonly name: string; readonly text?: string | undefined }>(
-  body: Body,
-  entry: (...args: never[]) => unknown,
-): Body {
+export function withLabel<Body extends Unlabelled>(body: Body, entry: (...args: never[]) => unknown): Body {
   if (body.name !== NAMELESS) return body;
+  let known = sharers.get(body);
+  if (known === undefined) sharers.set(body, known = { byLabel: new Map(), count: 0, only: undefined });
+  if (known.only !== undefined) return known.only as Body;
+  const { byLabel } = known;
   const label = inlineLabel(body.text ?? "", entry);
-  const known = variants.get(body) ?? new Map<string, object>();
-  if (!known.has(label)) variants.set(body, known.set(label, { ...body, labels: [[NAMELESS, label]] }));
-  return known.get(label) as Body;
+  let labelled = byLabel.get(label) as Body | undefined;
+  if (labelled === undefined) {
+    if (byLabel.size > 0) addCallSite(body.hash, entry);
+    byLabel.set(label, labelled = { ...body, labels: [[NAMELESS, label]] });
+  }
+  if (++known.count === UNSEARCHED_MAX && byLabel.size === 1 && !isRepeated(body.text ?? "")) {
+    known.only = labelled;
+  }
+  return labelled;
+}
+
+/** Whether a function's source occurs more than once in the program's files. */
+function isRepeated(text: string): boolean {
+  const files = [...callingFiles(), runtime.mainModule].filter(Boolean);
+  return occurrencesOf(text, files).drop(1).next().done !== true;
 }
 
 /** Returns the name under which a serialized function is shown. */

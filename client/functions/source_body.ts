@@ -12,7 +12,7 @@ import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { findChangedField, findReplacedMethod } from "./changed_classes.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
-import { inlineLabel, NAMELESS } from "./function_labels.ts";
+import { NAMELESS, withLabel } from "./function_labels.ts";
 import { refuse } from "./function_refusals.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";
@@ -118,7 +118,7 @@ export function finishedBody(
   const { text = "", before } = draft;
   const made = draft.imports === undefined ? draft : withImports(draft, draft.imports, text);
   rememberSite(made.hash, text, entry, later, before);
-  return made;
+  return withLabel(made, entry);
 }
 
 /** For each body with bare specifiers: its resolved variants, by the file that submitted it. */
@@ -172,7 +172,6 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
     hash: bodyHash(body),
     body,
     name,
-    labels: name === NAMELESS ? [[name, inlineLabel(text, options.entry)]] : undefined,
     text,
     before: before.length + open.length,
     imports: imports.length > 0 ? imports : undefined,

@@ -34,13 +34,15 @@ Deno.test("A job's record", async (t) => {
     await using client = await Client.connect(address, { name: "twins" });
     await using other = await Client.connect(address, { name: "other" });
     const futures = [];
-    for (let i = 0; i < 30; i++) futures.push(client.submit((text: string) => JSON.parse(text), "1")); // loop
+    for (let i = 0; i < 300; i++) futures.push(client.submit((text: string) => JSON.parse(text), "1")); // loop
     futures.push(client.submit((text: string) => JSON.parse(text), "{")); // bad
     await wait(futures);
+    // The two have one body, so the stack can only name the places of both.
+    assertMatch((await futures.at(-1)?.exception() as Error).stack ?? "", RegExp(`or .*${lineOf("bad")}:`));
     await other.submit((text: string) => JSON.parse(text), "1").result(); // other
     const { functions, failures } = await record("twins");
     assertEquals(functions.map(({ name, done, failed }) => [name, done, failed]), [
-      [lineOf("loop"), 30, 0],
+      [lineOf("loop"), 300, 0],
       [lineOf("bad"), 0, 1],
     ]);
     assertEquals([failures[0]?.function, (await record("other")).functions[0]?.name], [
