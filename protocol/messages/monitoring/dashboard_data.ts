@@ -129,6 +129,8 @@ export interface SlowRun {
   readonly key: Key;
   /** The key in display form. */
   readonly text: string;
+  /** Position of the task in its `map`, from 0; null if it is not known. */
+  readonly index: number | null;
   /** Name of the worker. */
   readonly worker: string;
   /** Duration in seconds; the time so far if the task is running. */
@@ -364,6 +366,10 @@ export interface TaskPage {
   readonly run: { readonly worker: string; readonly seconds: number | null } | null;
   /** Whether the task has an error, also if only its job's record knows that. */
   readonly hasFailed: boolean;
+  /** Position of the task in its `map`, from 0; null if it is not known. */
+  readonly index: number | null;
+  /** How to get the task's input, in sentences; empty if it has not run, or is no TypeScript call. */
+  readonly inputHint: string;
   /** Attributes of the task, named as in Dask. */
   readonly facts: Readonly<Record<string, string | number | boolean | null>>;
   /** Clients that want the result. */

@@ -64,12 +64,13 @@ export function clusterSummary(
 /** Returns the slowest runs, finished or not, the slowest first. */
 function slowestOf(jobs: readonly Job[], started: readonly StartedTask[]): SlowRun[] {
   const open = started.map(({ ts, seconds }) => {
-    return { key: ts.key, worker: ts.processingOn?.name ?? "", seconds, hasFailed: false, isRunning: true };
+    const [worker, index] = [ts.processingOn?.name ?? "", ts.mapIndex < 0 ? null : ts.mapIndex];
+    return { key: ts.key, index, worker, seconds, hasFailed: false, isRunning: true };
   });
   // Several jobs may list the run of a task that they share.
   const ended = new Map(
-    jobs.flatMap(({ slowest }) => slowest).map(({ key, worker, seconds, hasFailed }) => {
-      return [`${seconds} ${key}`, { key, worker, seconds, hasFailed, isRunning: false }];
+    jobs.flatMap(({ slowest }) => slowest).map(({ key, index = null, worker, seconds, hasFailed }) => {
+      return [`${seconds} ${key}`, { key, index, worker, seconds, hasFailed, isRunning: false }];
     }),
   );
   return [...ended.values(), ...open]
@@ -156,6 +157,7 @@ const NO_FUNCTION: ShownFunction = {
   skipped: 0,
   cancelled: 0,
   retried: 0,
+  cached: 0,
   runs: 0,
   seconds: 0,
 };

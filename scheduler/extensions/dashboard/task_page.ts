@@ -13,10 +13,11 @@ import type {
 import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
+import type { StateName, TaskState } from "../../state/model/task_state.ts";
 import type { JobFailure, JobRun } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { jobsOf } from "../../state/features/jobs/task_counts.ts";
+import { inputHint } from "../../state/model/input_hints.ts";
 import type { Job } from "../../state/model/job.ts";
 import { locatedError } from "../functions/source_positions.ts";
 import { statuses } from "./task_status.ts";
@@ -84,10 +85,15 @@ export function taskPage(m: SchedulerMachine, key: Key, runs: WeakMap<TaskState,
   const related = (tasks: Members<TaskState>): RelatedTasks => {
     return { count: tasks.size, first: Array.from(tasks.values().take(RELATED_MAX), named) };
   };
+  const story = m.story.of(key);
   const recordedStatus = record === undefined ? null : record.failure === undefined ? "done" : "failed";
+  const forgottenStatus = record?.failure === undefined && wasCancelled(story) ? "cancelled" : recordedStatus;
+  const index = ts === undefined ? listed?.index ?? null : ts.mapIndex < 0 ? null : ts.mapIndex;
+  const hasRun = ts === undefined ? listed !== undefined : ts.runId >= 0 && ts.group.function !== null;
+  const keeper = [record?.job, ...running].find((job) => job?.kept.has(keyText(key)));
   return {
     text: keyText(key),
-    status: ts === undefined ? recordedStatus : statusOf(ts),
+    status: ts === undefined ? forgottenStatus : statusOf(ts),
     explanation: { ...explanation, workers: byLabel(m, explanation.workers) },
     blockers: explanation.blockers.flatMap(({ key, reason }) => {
       const blocker = m.tasks.get(key);
@@ -96,15 +102,23 @@ export function taskPage(m: SchedulerMachine, key: Key, runs: WeakMap<TaskState,
     jobs: jobs.slice(0, PEERS_MAX).map(({ id, name }) => ({ id, name })),
     run: (ts && runs.get(ts)) ?? recordedRun ?? null,
     hasFailed: ts === undefined ? record?.failure !== undefined : ts.failure !== null,
+    index,
+    inputHint: hasRun ? inputHint(keeper?.id, index !== null) : "",
     facts: ts === undefined ? { function: listed?.function ?? null } : detailsOf(ts),
     clients: Array.from(ts?.whoWants.values().take(PEERS_MAX) ?? [], ({ id }) => id),
     holders: Array.from(ts?.whoHas.values().take(PEERS_MAX) ?? [], ({ label }) => label),
     dependencies: ts === undefined ? NO_TASKS : related(ts.dependencies),
     dependents: ts === undefined ? NO_TASKS : related(ts.dependents),
-    story: m.story.of(key).slice(-STORY_MAX).map(({ time, start, finish, stimulusId }) => {
+    story: story.slice(-STORY_MAX).map(({ time, start, finish, stimulusId }) => {
       return [time, start, finish, stimulusId];
     }),
   };
+}
+
+/** Whether the transitions of a forgotten task show that it was released before it had ended. */
+function wasCancelled(story: readonly { readonly start: StateName }[]): boolean {
+  const last = story.findLast(({ start }) => start !== "released");
+  return last !== undefined && last.start !== "memory" && last.start !== "erred";
 }
 
 /** Replaces worker addresses by display labels. */

@@ -916,7 +916,10 @@ import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withComm
  * @typedef {import("./requests.js").Reply<Value>} Reply
  */
 
-/** Number of failures on a job's page. The list of its failures has all that the record keeps. */
+/**
+ * Number of failures of each function on a job's page. The list of its failures has all that the record
+ * keeps.
+ */
 const FAILURES_SHOWN = 3;
 
 /** @type {import("./router.js").View<[Reply<JobPage | null>, Reply<OutputPage | null>]>} */
@@ -927,7 +930,10 @@ export const jobView = {
     showOutput(reply.value?.id, output);
     const job = required(reply);
     if (job === null) return [unknownJob(subject)];
-    const { id, tasks, failures } = job;
+    const { id, tasks, failures, keptTasks, keptUntil } = job;
+    const shown = [...Map.groupBy(failures, (one) => one.function).values()]
+      .flatMap((same) => same.slice(0, FAILURES_SHOWN));
+    const until = keptUntil === null ? "" : \`, until \${dateTime(keptUntil)}\`;
     return [
       panel(
         job.name || id,
@@ -937,6 +943,7 @@ export const jobView = {
             "Tasks",
             createElement("span", {}, ...withCommas(\`\${doneText(tasks)} done\`, ...setbacks(tasks, id, ""))),
           ],
+          ["Kept", keptTasks > 0 && \`\${counted(keptTasks, "failed task")} with inputs\${until}\`],
           ["Started", dateTime(job.started)],
           ["Ended", job.ended !== null && dateTime(job.ended)],
           ["Duration", durationOf(job, present?.time)],
@@ -951,11 +958,13 @@ export const jobView = {
       job.functions.length > 0 && panel("Functions", functionTable(job)),
       tasks.failed > 0 && panel(
         "Failures",
-        ...failures.slice(0, FAILURES_SHOWN).map(failureEntry),
-        tasks.failed > FAILURES_SHOWN &&
+        ...shown.map(failureEntry),
+        note(job.inputHint),
+        tasks.failed > shown.length &&
           note(failuresLink(\`More of the \${number(tasks.failed)} failures\`, id, "")),
       ),
-      job.slowest.length > 0 && panel("Slowest runs", slowestTable(job)),
+      job.slowest.length > 0 &&
+      panel("Slowest runs", slowestTable(job), tasks.failed === 0 && note(job.inputHint)),
     ];
   },
 };
@@ -976,10 +985,11 @@ export const failuresView = {
       \`\${counted(failed, "failed task")}\${name && \` of \${name}\`}\`,
       note("In the job ", jobLink(job)),
       kept.length < failed && note(
-        \`A job's record keeps only its first failures, and \${number(kept.length)} of these. \`,
+        \`A job's record keeps examples of each error, and has \${number(kept.length)} of these. \`,
         job.state === "running" && link(held, "List all whose Futures are still held"),
       ),
       ...kept.map(failureEntry),
+      kept.length > 0 && note(job.inputHint),
     )];
   },
 };
@@ -997,20 +1007,21 @@ function functionTable({ id, state, functions }) {
     progressBar(one, colourOf(one.name)),
     ...[totalOf(one), one.done, one.pending].map(number),
     one.failed > 0 ? failuresLink(number(one.failed), id, one.name) : "0",
-    ...[one.skipped, one.cancelled, one.retried].map(number),
+    ...[one.skipped, one.cancelled, one.retried, one.cached].map(number),
     ...one.runs > 0 ? [seconds(one.seconds / one.runs), seconds(one.seconds)] : ["", ""],
   ]);
-  return table("Counts by function", [...heads, "Retries", "Mean time", "Total time"], rows);
+  return table("Counts by function", [...heads, "Retries", "Cached", "Mean time", "Total time"], rows);
 }
 
 /** @param {JobPage} job */
 function slowestTable({ slowest }) {
   return table(
     "List of the slowest runs",
-    ["Key", "Function", "Worker", "Duration"],
+    ["Key", "Function", "Index", "Worker", "Duration"],
     slowest.map((run) => [
       taskLink(run.key, run.text),
       run.function,
+      String(run.index ?? ""),
       run.worker,
       withCommas(seconds(run.seconds), run.hasFailed && stateMark("failed")),
     ]),
@@ -1514,8 +1525,9 @@ function drawHint(present) {
 }
 
 /** @param {Present["slowest"][number]} run */
-function slowRow({ key, text, worker, seconds: time, isRunning, hasFailed }) {
-  const how = isRunning ? "running " : hasFailed ? "failed " : "";
+function slowRow({ key, text, index, worker, seconds: time, isRunning, hasFailed }) {
+  const how = (index === null ? "" : \`index \${index}, \`) +
+    (isRunning ? "running " : hasFailed ? "failed " : "");
   return createElement(
     "li",
     {},
@@ -2737,14 +2749,15 @@ export function failuresLink(text, job, name) {
 }
 
 /**
- * Describes the tasks and attempts that did not succeed, as parts of a sentence.
+ * Describes the cache hits, and the tasks and attempts that did not succeed, as parts of a sentence.
  *
  * @param {TaskCounts} counts
  * @param {string} job
  * @param {string} name Name of the function; empty for all.
  */
-export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
+export function setbacks({ cached, failed, skipped, cancelled, retried }, job, name) {
   return [
+    cached > 0 && \`\${number(cached)} from the cache\`,
     failed > 0 && failuresLink(\`\${number(failed)} failed\`, job, name),
     skipped > 0 && \`\${number(skipped)} skipped\`,
     cancelled > 0 && \`\${number(cancelled)} cancelled\`,
@@ -3184,7 +3197,8 @@ export const taskView = {
     return [
       summary(page),
       page.hasFailed && panel("Error", error.value ? pre(errorText(error.value)) : note(error.refusal)),
-      state === "erred" && panel("Input", ...inputOf(input)),
+      (state === "erred" || page.inputHint !== "") &&
+      panel("Input", state === "erred" && inputOf(input), page.inputHint !== "" && note(page.inputHint)),
       listPanel("Blocked by", ["Key", "State", "Reason"], blocking),
       listPanel("Candidate workers", ["Worker", "Status"], Object.entries(workers)),
       related("Dependencies", page.dependencies, href("tasks", "", { neededBy: key })),
@@ -3196,9 +3210,10 @@ export const taskView = {
 
 /** @param {TaskPage} page */
 function summary(
-  { text, explanation: { key, state, reason }, facts: fields, jobs, run, clients, holders, status },
+  { text, explanation: { key, state, reason }, facts: fields, jobs, run, clients, holders, status, index },
 ) {
-  const why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
+  let why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
+  if (status === "cancelled") why = "it was cancelled, or released before it had ended";
   return panel(
     text,
     createElement(
@@ -3209,6 +3224,7 @@ function summary(
     ),
     facts([
       ["Function", String(fields["function"] ?? "")],
+      ["Index in its map", index !== null && String(index)],
       ["Job", jobs.length > 0 && createElement("span", {}, ...withCommas(...jobs.map(jobLink)))],
       ["State in the scheduler", state],
       ["Ran on", run !== null && workerLabel(run.worker)],
@@ -3242,12 +3258,14 @@ function errorText(error) {
 
 /** @param {Reply<FailureReport | null> | undefined} reply */
 function inputOf(reply) {
-  if (!reply?.value) return [note(reply?.refusal ?? "Loading …")];
+  if (!reply?.value) return note(reply?.refusal ?? "Loading …");
   const { index, input, whyNoInput } = reply.value;
-  return [
+  return createElement(
+    "div",
+    {},
     index !== null && note(\`Index \${index} of its map\`),
     input === null ? note(whyNoInput) : pre(input),
-  ];
+  );
 }
 
 /**

@@ -16,7 +16,10 @@ import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withComm
  * @typedef {import("./requests.js").Reply<Value>} Reply
  */
 
-/** Number of failures on a job's page. The list of its failures has all that the record keeps. */
+/**
+ * Number of failures of each function on a job's page. The list of its failures has all that the record
+ * keeps.
+ */
 const FAILURES_SHOWN = 3;
 
 /** @type {import("./router.js").View<[Reply<JobPage | null>, Reply<OutputPage | null>]>} */
@@ -27,7 +30,10 @@ export const jobView = {
     showOutput(reply.value?.id, output);
     const job = required(reply);
     if (job === null) return [unknownJob(subject)];
-    const { id, tasks, failures } = job;
+    const { id, tasks, failures, keptTasks, keptUntil } = job;
+    const shown = [...Map.groupBy(failures, (one) => one.function).values()]
+      .flatMap((same) => same.slice(0, FAILURES_SHOWN));
+    const until = keptUntil === null ? "" : `, until ${dateTime(keptUntil)}`;
     return [
       panel(
         job.name || id,
@@ -37,6 +43,7 @@ export const jobView = {
             "Tasks",
             createElement("span", {}, ...withCommas(`${doneText(tasks)} done`, ...setbacks(tasks, id, ""))),
           ],
+          ["Kept", keptTasks > 0 && `${counted(keptTasks, "failed task")} with inputs${until}`],
           ["Started", dateTime(job.started)],
           ["Ended", job.ended !== null && dateTime(job.ended)],
           ["Duration", durationOf(job, present?.time)],
@@ -51,11 +58,13 @@ export const jobView = {
       job.functions.length > 0 && panel("Functions", functionTable(job)),
       tasks.failed > 0 && panel(
         "Failures",
-        ...failures.slice(0, FAILURES_SHOWN).map(failureEntry),
-        tasks.failed > FAILURES_SHOWN &&
+        ...shown.map(failureEntry),
+        note(job.inputHint),
+        tasks.failed > shown.length &&
           note(failuresLink(`More of the ${number(tasks.failed)} failures`, id, "")),
       ),
-      job.slowest.length > 0 && panel("Slowest runs", slowestTable(job)),
+      job.slowest.length > 0 &&
+      panel("Slowest runs", slowestTable(job), tasks.failed === 0 && note(job.inputHint)),
     ];
   },
 };
@@ -76,10 +85,11 @@ export const failuresView = {
       `${counted(failed, "failed task")}${name && ` of ${name}`}`,
       note("In the job ", jobLink(job)),
       kept.length < failed && note(
-        `A job's record keeps only its first failures, and ${number(kept.length)} of these. `,
+        `A job's record keeps examples of each error, and has ${number(kept.length)} of these. `,
         job.state === "running" && link(held, "List all whose Futures are still held"),
       ),
       ...kept.map(failureEntry),
+      kept.length > 0 && note(job.inputHint),
     )];
   },
 };
@@ -97,20 +107,21 @@ function functionTable({ id, state, functions }) {
     progressBar(one, colourOf(one.name)),
     ...[totalOf(one), one.done, one.pending].map(number),
     one.failed > 0 ? failuresLink(number(one.failed), id, one.name) : "0",
-    ...[one.skipped, one.cancelled, one.retried].map(number),
+    ...[one.skipped, one.cancelled, one.retried, one.cached].map(number),
     ...one.runs > 0 ? [seconds(one.seconds / one.runs), seconds(one.seconds)] : ["", ""],
   ]);
-  return table("Counts by function", [...heads, "Retries", "Mean time", "Total time"], rows);
+  return table("Counts by function", [...heads, "Retries", "Cached", "Mean time", "Total time"], rows);
 }
 
 /** @param {JobPage} job */
 function slowestTable({ slowest }) {
   return table(
     "List of the slowest runs",
-    ["Key", "Function", "Worker", "Duration"],
+    ["Key", "Function", "Index", "Worker", "Duration"],
     slowest.map((run) => [
       taskLink(run.key, run.text),
       run.function,
+      String(run.index ?? ""),
       run.worker,
       withCommas(seconds(run.seconds), run.hasFailed && stateMark("failed")),
     ]),

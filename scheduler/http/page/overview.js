@@ -237,8 +237,9 @@ function drawHint(present) {
 }
 
 /** @param {Present["slowest"][number]} run */
-function slowRow({ key, text, worker, seconds: time, isRunning, hasFailed }) {
-  const how = isRunning ? "running " : hasFailed ? "failed " : "";
+function slowRow({ key, text, index, worker, seconds: time, isRunning, hasFailed }) {
+  const how = (index === null ? "" : `index ${index}, `) +
+    (isRunning ? "running " : hasFailed ? "failed " : "");
   return createElement(
     "li",
     {},

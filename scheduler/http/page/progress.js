@@ -56,14 +56,15 @@ export function failuresLink(text, job, name) {
 }
 
 /**
- * Describes the tasks and attempts that did not succeed, as parts of a sentence.
+ * Describes the cache hits, and the tasks and attempts that did not succeed, as parts of a sentence.
  *
  * @param {TaskCounts} counts
  * @param {string} job
  * @param {string} name Name of the function; empty for all.
  */
-export function setbacks({ failed, skipped, cancelled, retried }, job, name) {
+export function setbacks({ cached, failed, skipped, cancelled, retried }, job, name) {
   return [
+    cached > 0 && `${number(cached)} from the cache`,
     failed > 0 && failuresLink(`${number(failed)} failed`, job, name),
     skipped > 0 && `${number(skipped)} skipped`,
     cancelled > 0 && `${number(cancelled)} cancelled`,

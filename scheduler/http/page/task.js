@@ -48,7 +48,8 @@ export const taskView = {
     return [
       summary(page),
       page.hasFailed && panel("Error", error.value ? pre(errorText(error.value)) : note(error.refusal)),
-      state === "erred" && panel("Input", ...inputOf(input)),
+      (state === "erred" || page.inputHint !== "") &&
+      panel("Input", state === "erred" && inputOf(input), page.inputHint !== "" && note(page.inputHint)),
       listPanel("Blocked by", ["Key", "State", "Reason"], blocking),
       listPanel("Candidate workers", ["Worker", "Status"], Object.entries(workers)),
       related("Dependencies", page.dependencies, href("tasks", "", { neededBy: key })),
@@ -60,9 +61,10 @@ export const taskView = {
 
 /** @param {TaskPage} page */
 function summary(
-  { text, explanation: { key, state, reason }, facts: fields, jobs, run, clients, holders, status },
+  { text, explanation: { key, state, reason }, facts: fields, jobs, run, clients, holders, status, index },
 ) {
-  const why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
+  let why = state === null && jobs.length > 0 ? "it was released; this is from its job's record" : reason;
+  if (status === "cancelled") why = "it was cancelled, or released before it had ended";
   return panel(
     text,
     createElement(
@@ -73,6 +75,7 @@ function summary(
     ),
     facts([
       ["Function", String(fields["function"] ?? "")],
+      ["Index in its map", index !== null && String(index)],
       ["Job", jobs.length > 0 && createElement("span", {}, ...withCommas(...jobs.map(jobLink)))],
       ["State in the scheduler", state],
       ["Ran on", run !== null && workerLabel(run.worker)],
@@ -106,12 +109,14 @@ function errorText(error) {
 
 /** @param {Reply<FailureReport | null> | undefined} reply */
 function inputOf(reply) {
-  if (!reply?.value) return [note(reply?.refusal ?? "Loading …")];
+  if (!reply?.value) return note(reply?.refusal ?? "Loading …");
   const { index, input, whyNoInput } = reply.value;
-  return [
+  return createElement(
+    "div",
+    {},
     index !== null && note(`Index ${index} of its map`),
     input === null ? note(whyNoInput) : pre(input),
-  ];
+  );
 }
 
 /**
