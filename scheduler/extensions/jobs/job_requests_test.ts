@@ -32,7 +32,7 @@ Deno.test("list_jobs gives pages, running jobs first, and get_job finds a job by
   assertEquals(shown(lost), [1, "etl lost"]);
   const id = lost.jobs[0]?.id ?? "";
   const found = [id, id.slice(0, 6), "etl"].map((text) => fixture.record(text).state);
-  assertEquals(found, ["lost", "lost", "finished"]);
+  assertEquals(found, ["lost", "lost", "cancelled"]);
   const refusal = (job: string) => String(fixture.askItself({ op: "get_job", job }));
   assertMatch(refusal(id.slice(0, 1)), new RegExp(`^KeyError: .* too short .*${id}`));
   assertMatch(refusal("nightly"), /^KeyError: .* no job with/);
