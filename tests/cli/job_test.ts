@@ -85,7 +85,7 @@ Deno.test("dask job shows a job's state, counts, errors and output after its pro
   assertMatch(list.stdout, row, list.stderr);
   assertMatch(status.stdout, row);
   assertMatch(show.stdout, /^State +failed\n[^]*^Tasks +3 done, 1 failed$/m);
-  assertMatch(show.stdout, /^load +0 +2 +1 +0 +0 +0 +[\d.]+ m?s +[\d.]+ m?s$/m);
+  assertMatch(show.stdout, /^load +0 +2 +1 +0 +0 +0 +0 +[\d.]+ m?s +[\d.]+ m?s$/m);
   assertMatch(
     show.stdout,
     /^Task load-\S+ \(load, index 1 of its map\) failed on w0 at .*\n {2}RangeError.* data/m,

@@ -34,11 +34,11 @@ Deno.test("A job's record", async (t) => {
     await using client = await Client.connect(address, { name: "twins" });
     await using other = await Client.connect(address, { name: "other" });
     const futures = [];
-    for (let i = 0; i < 300; i++) futures.push(client.submit((text: string) => JSON.parse(text), "1")); // loop
-    futures.push(client.submit((text: string) => JSON.parse(text), "{")); // bad
+    for (let i = 0; i < 300; i++) futures.push(client.submit((s: string) => JSON.parse(s), "1")); // loop
+    futures.push(client.submit((s: string) => JSON.parse(s), "{")); // bad
     await wait(futures);
     await futures.at(-1)?.exception();
-    await other.submit((text: string) => JSON.parse(text), "1").result(); // other
+    await other.submit((s: string) => JSON.parse(s), "1").result(); // other
     const { functions, failures } = await record("twins");
     assertEquals(functions.map(({ name, done, failed }) => [name, done, failed]), [
       [lineOf("loop"), 300, 0],

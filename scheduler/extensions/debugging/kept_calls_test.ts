@@ -58,7 +58,7 @@ class Fixture extends JournalFixture {
   /** Returns the input of a kept task, or why there is none. */
   input(key: string): unknown {
     const task = this.request({ op: "get_kept_call", job: this.job, key, after: 0, to_run: false });
-    return typeof task === "string" ? task : deserializeValue((task as KeptTask).inputs[0]!);
+    return typeof task === "string" ? task : (task as KeptTask).inputs.map((one) => deserializeValue(one))[0];
   }
 
   get stored(): number {
