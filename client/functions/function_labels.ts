@@ -5,7 +5,7 @@
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { LABEL_LENGTH_MAX, type Labels } from "../../protocol/messages/types/run_spec.ts";
-import { callingFiles, occurrencesOf, shortCallSite } from "./program/call_sites.ts";
+import { addCallSite, callingFiles, occurrencesOf, shortCallSite } from "./program/call_sites.ts";
 
 /** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
 export const NAMELESS = "lambda";
@@ -76,7 +76,10 @@ export function withLabel<Body extends Unlabelled>(body: Body, entry: (...args: 
   const { byLabel } = known;
   const label = inlineLabel(body.text ?? "", entry);
   let labelled = byLabel.get(label) as Body | undefined;
-  if (labelled === undefined) byLabel.set(label, labelled = { ...body, labels: [[NAMELESS, label]] });
+  if (labelled === undefined) {
+    if (byLabel.size > 0) addCallSite(body.hash);
+    byLabel.set(label, labelled = { ...body, labels: [[NAMELESS, label]] });
+  }
   if (++known.count === UNSEARCHED_MAX && byLabel.size === 1 && !isRepeated(body.text ?? "")) {
     known.only = labelled;
   }

@@ -37,7 +37,9 @@ Deno.test("A job's record", async (t) => {
     for (let i = 0; i < 300; i++) futures.push(client.submit((s: string) => JSON.parse(s), "1")); // loop
     futures.push(client.submit((s: string) => JSON.parse(s), "{")); // bad
     await wait(futures);
-    await futures.at(-1)?.exception();
+    // The two have one body, so the stack can only name the places of both.
+    const { stack = "" } = await futures.at(-1)?.exception() as Error;
+    assertMatch(stack, RegExp(`${lineOf("loop")}:\\d+ or .*${lineOf("bad")}:`));
     await other.submit((s: string) => JSON.parse(s), "1").result(); // other
     const { functions, failures } = await record("twins");
     assertEquals(functions.map(({ name, done, failed }) => [name, done, failed]), [

@@ -61,7 +61,9 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
     assertMatch((await job("admin", "inputs", "kept", "--key", key)).stdout, /"cents": {300}oops'\n +\]\n$/);
   });
 
-  await t.step("replay throws the same error at the user's line", async () => {
+  await t.step("replay runs the submitted modules, and throws the same error at their line", async () => {
+    cluster.write("parse.ts", "export const parse = () => 0;");
+    Deno.removeSync(`${cluster.project}/lib`, { recursive: true });
     const { code, stderr } = await job("ann", "replay", "kept");
     assertMatch(stderr, /^SyntaxError: [^]*at parse \(file:.*\/parse\.ts:3:\d+\)/m);
     assertEquals(code, 1);

@@ -38,12 +38,15 @@ export async function replayInSandbox(
     ...waitsForDebugger && { sys: true }, // Deno can crash at a breakpoint without it
   };
   const options = { entry: ENTRY, heapMib: HEAP_MIB, isolatesStorage: true };
-  const flags = [
+  const [run = "", ...rest] = denoArguments(options, permissions, {});
+  const args = [
+    run,
     ...granted.import === undefined ? ["--cached-only"] : [], // a download could carry data away
-    ...waitsForDebugger ? ["--inspect-wait"] : [],
+    // "--quiet" would hide the debugger's URL.
+    ...waitsForDebugger ? ["--inspect-wait", ...rest.filter((flag) => flag !== "--quiet")] : rest,
   ];
   const child = spawnCommand(command, {
-    args: denoArguments(options, permissions, {}).toSpliced(1, 0, ...flags),
+    args,
     stdin: "piped",
     stdout: "inherit",
     stderr: "inherit",

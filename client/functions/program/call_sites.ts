@@ -125,6 +125,16 @@ export function rememberSite( // hot: per function
   else if (count === UNREAD_MAX) readStacks();
 }
 
+/** Records a further line that submits a function with `hash`, also beyond the limit on captured sites. */
+export function addCallSite(hash: string): void {
+  const [site, call] = [sites.get(hash.slice(0, DIGITS)), runningCall()];
+  if (site === undefined || call === undefined || site.captured < CALLS_MAX) return;
+  readStacks();
+  if (site.calls.some(({ file, position }) => file === call.file && position === call.position)) return;
+  site.calls.push(call);
+  site.places = undefined;
+}
+
 /** Records that the function with `hash` has the same source and call site as the one with hash `known`. */
 export function shareSite(hash: string, known: string): void {
   const site = sites.get(known.slice(0, DIGITS));
