@@ -71,6 +71,11 @@ Deno.test("A first look at a Table", async (t) => {
     ]);
   });
 
+  await t.step("describe adds integers exactly", async () => {
+    const numbers = query(client, "select unnest([1::bigint << 62, 3, -(1::bigint << 62)]) as n");
+    assertEquals(await numbers.describe().select("mean").toArray(), [{ mean: 1 }]);
+  });
+
   await t.step("describe and show take every type, NaN and infinity", async () => {
     const columns = Object.entries(VALUES).map(([type, values], i) =>
       `[${values.map((value) => `(${value})::${type}`)}][i] as c${i}`

@@ -44,7 +44,7 @@ function totalsOf(input: Schema): string {
     select slot, count(*) as total, ${forEachKind(() => true, (v) => `count(${v})`)} as counts,
       ${forEachKind(Boolean, (v) => `min(${v})::varchar`)}::varchar[] as mins,
       ${forEachKind(Boolean, (v) => `max(${v})::varchar`)}::varchar[] as maxes,
-      ${forEachKind(hasNumbers, (v) => `avg(${v}::double)`)}::double[] as means,
+      ${forEachKind(hasNumbers, (v) => `avg(${v})`)}::double[] as means,
       ${forEachKind(hasNumbers, (v) => `stddev(${v}::double)`)}::double[] as stds
     from (select unnest([${slots}]) as slot, ${values} from ${INPUT}) group by slot`;
   const rows = kinds.flatMap(([, own], kind) =>
