@@ -121,7 +121,7 @@ Deno.test("The dashboard shows the scheduler's state", async (t) => {
     await shows(page, column("List of tasks", 5), ["RangeError: No room for 7"]);
     await shows(page, column("List of tasks", 1), [refused.key]);
     await page.getByRole("link", { name: refused.key }).click();
-    await shows(page, "#task-view .answer", ["failed: it failed"]);
+    await shows(page, "#task-view .answer", ["failed"]);
     await shows(page, "#task-view pre", [/RangeError: No room for 7/, /7/]);
     await page.goto(`${url}#task/${encodeURIComponent(sum.key)}`);
     await page.getByRole("heading", { name: "Dependencies (8)" }).waitFor();
@@ -154,7 +154,7 @@ Deno.test("The dashboard shows the scheduler's state", async (t) => {
         { place: "jobs", texts: [column("List of jobs", 3), ["9 of 10 done, 1 failed"]], charts: [] },
         { place: "workers", texts: [column("List of workers", 1), ["alice", "bob"]], charts: [] },
         { place: "graph", texts: ["#graph-view h2", ["Graph"]], charts: ["#graph-view canvas"] },
-        { place: `task/${refused.key}`, texts: ["#task-view .answer", ["failed: it failed"]], charts: [] },
+        { place: `task/${refused.key}`, texts: ["#task-view .answer", ["failed"]], charts: [] },
       ] as const;
       for (const [colorScheme, width] of [["dark", 1280], ["light", 390], ["light", 1280]] as const) {
         await page.emulateMedia({ colorScheme });

@@ -115,7 +115,7 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
 
   await t.step("the scheduler freezes", async () => {
     await page.goto(`${link}#task/bad`);
-    await shows(page, "#task-view .answer", ["failed: it failed"]);
+    await shows(page, "#task-view .answer", ["failed"]);
     cluster.scheduler.kill("SIGSTOP");
     try {
       await page.goto(`${link}#task/good`);
@@ -179,8 +179,7 @@ Deno.test("The dashboard keeps each view's state in the URL, and has pages for l
     await shows(page, "#tasks-view .pager > *", ["201–250 of 250 tasks", "Previous"]);
   });
   await t.step("Back and Forward restore the place, and each view has its own title", async () => {
-    const titled = (title: string) =>
-      page.waitForFunction(`document.title === ${JSON.stringify(`${title} · Dask ${address}`)}`);
+    const titled = (title: string) => shows(page, "head title", [`${title} · Dask ${address}`]);
     await page.goto(`${url}#tasks`);
     const row = page.getByRole("link", { name: "Lima80.jpg" });
     await row.scrollIntoViewIfNeeded();

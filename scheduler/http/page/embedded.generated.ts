@@ -3220,7 +3220,7 @@ function summary(
       "p",
       { class: "answer" },
       stateMark(status ?? "forgotten"),
-      \`: \${why}\`,
+      why !== \`it \${status}\` && \`: \${why}\`,
     ),
     facts([
       ["Function", String(fields["function"] ?? "")],

@@ -71,7 +71,7 @@ function summary(
       "p",
       { class: "answer" },
       stateMark(status ?? "forgotten"),
-      `: ${why}`,
+      why !== `it ${status}` && `: ${why}`,
     ),
     facts([
       ["Function", String(fields["function"] ?? "")],
