@@ -55,6 +55,16 @@ Deno.test("A job's record", async (t) => {
     assertEquals([first.key, await first.result()], [second.key, -1]);
   });
 
+  await t.step("has the line of a function whose text begins that of another", async () => {
+    await using client = await Client.connect(address, { name: "prefixes" });
+    const short = client.submit((digits: string) => BigInt(digits), "x"); // short
+    await client.submit((digits: string) => BigInt(digits) + 1n, "1").result();
+    assertMatch(
+      (await short.exception() as Error).stack ?? "",
+      RegExp(`lambda \\(file:.*${lineOf("short")}:`),
+    );
+  });
+
   await t.step("has the user's lines in the stack of a cause", async () => {
     await using client = await Client.connect(address, { name: "causes" });
     const future = client.with({ key: "wrapped" }).submit(() => {

@@ -154,10 +154,18 @@ export function currentCall(): string | undefined {
 export function shortCallSite(inner: (...args: never[]) => unknown): string | undefined {
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
-  const call = userCallSite(stack);
-  if (call === undefined) return undefined;
-  const path = call.file.startsWith("file:") ? fileURLToPath(call.file) : call.file.replace(/\?.*/s, "");
-  return `${shortName(basename(path), "module")}:${parseInt(call.position)}`;
+  const [first] = userFrames(stack);
+  if (first === undefined) return undefined;
+  if (first.file !== lastNamed.file) lastNamed = { file: first.file, name: fileNameOf(first.file) };
+  return `${lastNamed.name}:${first.frame.getLineNumber()}`;
+}
+
+/** The file that {@linkcode shortCallSite} has named last. A loop asks for the same one again. */
+let lastNamed = { file: "", name: "" };
+
+function fileNameOf(file: string): string {
+  const path = file.startsWith("file:") ? fileURLToPath(file) : file.replace(/\?.*/s, "");
+  return shortName(basename(path), "module");
 }
 
 /** Returns the URL of the user module that is calling this package, if known. This is slow. */
@@ -344,10 +352,20 @@ function findIn(file: string, source: string, text: string, words: readonly stri
     const compiled = isTypeScript ? runtime.compile?.(source) : undefined;
     const code = compiled ?? source;
     const starts = isTypeScript && compiled === undefined ? blankedIn(code, text) : startsIn(code, text);
-    return Array.from(starts.take(2), (at) => ({ file, code, at, isCompiled: compiled !== undefined }));
+    const whole = starts.filter((at) => text.endsWith("}") || endsExpression(code, at + text.length));
+    return Array.from(whole.take(2), (at) => ({ file, code, at, isCompiled: compiled !== undefined }));
   } catch {
     return []; // the file can't be compiled here
   }
+}
+
+/** Matches what may follow an arrow function's expression. */
+const EXPRESSION_END = /[ \t]*(?:[,;:)\]}\r\n]|\/[/*]|$)/y;
+
+/** Whether an expression may end at this offset. That tells `(x) => x` from the start of `(x) => x + 1`. */
+function endsExpression(code: string, offset: number): boolean {
+  EXPRESSION_END.lastIndex = offset;
+  return EXPRESSION_END.test(code);
 }
 
 /** Yields the offsets at which `text` occurs in `code`. */
