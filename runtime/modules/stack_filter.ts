@@ -2,9 +2,9 @@
 
 import { PACKAGE } from "./package_files.ts";
 
-/** Folders of the code that calls tasks. A stack trace is cut at the first frame in one of them. */
-const CALLER_FOLDERS: readonly string[] = ["worker/executor/guest/", "testing/"].map((folder) =>
-  new URL(folder, PACKAGE).href
+/** Paths of the code that calls tasks. A stack trace is cut at the first frame in one of them. */
+const CALLERS: readonly string[] = ["worker/executor/guest/", "testing/", "launcher/replay."].map((path) =>
+  new URL(path, PACKAGE).href
 );
 /** Folders of this package's code that tasks may call. Their frames are filtered out. */
 const OWN_FOLDERS: readonly string[] = ["internal/", "protocol/", "runtime/", "worker/"].map((folder) =>
@@ -14,9 +14,7 @@ const OWN_FOLDERS: readonly string[] = ["internal/", "protocol/", "runtime/", "w
 /** Removes this package's frames, and all frames below the call of the task. */
 export function withoutOwnFrames(stack: string): string {
   const lines = stack.split("\n");
-  const end = lines.findIndex((line) =>
-    isFrame(line) && CALLER_FOLDERS.some((folder) => line.includes(folder))
-  );
+  const end = lines.findIndex((line) => isFrame(line) && CALLERS.some((path) => line.includes(path)));
   return lines.slice(0, end < 0 ? lines.length : end)
     .filter((line) => !isFrame(line) || !OWN_FOLDERS.some((folder) => line.includes(folder)))
     .join("\n");

@@ -19,7 +19,10 @@ const report = (path: string, size: number): void => {
   throw new RangeError("no room for " + size);
 };
 await client.with({ key: "report" }).submit(report, Deno.args[0], 7).exception();
-await client.with({ key: "pay", rerun: false }).submit(() => Promise.reject(new Error("declined"))).exception();`;
+await client.with({ key: "pay", rerun: false }).submit(() => Promise.reject(new Error("declined"))).exception();
+await client.with({ key: "scale" }).submit(async (n: number) => {
+  throw new RangeError(n * (await import("lib/rate.ts")).RATE + parse('{"cents":1}') + " is too much");
+}, 20).exception();`;
 
 Deno.test("dask job inputs and dask job replay", async (t) => {
   await using cluster = await JobCluster.start();
@@ -38,7 +41,7 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
   }
   const { ended, keptTasks, keptUntil, failures } = await cluster.record("kept");
   const key = failures[0]?.key ?? "";
-  assertEquals([keptTasks, keptUntil], [3, (ended ?? 0) + 24 * 3600]);
+  assertEquals([keptTasks, keptUntil], [4, (ended ?? 0) + 24 * 3600]);
   await cluster.ask("admin", SCHEDULER_OPERATIONS.cancel_job, { job: "kept" }); // waits for a commit
   worker.kill("SIGKILL");
   cluster.scheduler.kill("SIGKILL");
@@ -47,7 +50,7 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
 
   await t.step("the record says what is kept, and how to get it", async () => {
     const { stdout } = await job("bob", "show", "kept");
-    assertMatch(stdout, /^Kept +3 of the failed tasks, with their inputs, until 2/m);
+    assertMatch(stdout, /^Kept +4 of the failed tasks, with their inputs, until 2/m);
     assertMatch(stdout, /"dask job inputs \w+" prints/);
   });
 
@@ -69,9 +72,15 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
     assertEquals(code, 1);
   });
 
+  await t.step("replay finds the modules that an inline function imports", async () => {
+    const { stderr } = await job("ann", "replay", "kept", "--key", "scale");
+    assertMatch(stderr, /^RangeError: 42 is too much$/m);
+  });
+
   await t.step("replay has only the permissions that it is given", async () => {
     const { stderr } = await job("ann", "replay", "kept", "--key", "report");
-    assertMatch(stderr, /^RangeError: no room for 7\n +at .*\/nightly\.ts:8:\d+/m);
+    assertMatch(stderr, /^RangeError: no room for 7\n +at .*\/nightly\.ts:8:\d+\)\n$/m);
+    assertNotMatch(stderr, /replay\.ts/);
     const granted = await job("ann", "replay", "kept", "--key", "report", "--task-permissions", "write");
     assertEquals([granted.code, granted.stdout, Deno.readTextFileSync(written)], [0, "undefined\n", "x"]);
   });
@@ -90,5 +99,6 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
       assertNotMatch(stderr, /cents/);
       assertEquals([code, stdout], [1, ""]);
     }
+    assertMatch((await cluster.submit(["nightly.ts", "--keep-for", "1e9d"])).stderr, /at most 365d/);
   });
 });

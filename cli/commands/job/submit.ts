@@ -21,6 +21,7 @@ import { askOn, reachOwnScheduler } from "../scheduler_requests.ts";
 const START_MS = 60_000;
 
 const KEEP_FOR = "24h";
+const KEEP_DAYS_MAX = 365;
 
 const FLAGS: Flags = {
   name: { type: "string", value: "NAME", help: "Name of the job [that of the program's file]" },
@@ -68,9 +69,13 @@ export const SUBMIT: Subcommand = {
 
 /** Returns the seconds for which the job's failed tasks are kept; 0 with `--no-keep`. */
 function keepSeconds({ on, text: { "keep-for": time } }: ParsedFlags): number {
-  if (on["keep"] !== false) return durationMs("keep-for", time ?? KEEP_FOR) / 1000;
-  if (time !== undefined) throw new UsageError("--no-keep and --keep-for contradict each other");
-  return 0;
+  if (on["keep"] === false) {
+    if (time === undefined) return 0;
+    throw new UsageError("--no-keep and --keep-for contradict each other");
+  }
+  const seconds = durationMs("keep-for", time ?? KEEP_FOR) / 1000;
+  if (seconds <= KEEP_DAYS_MAX * 86_400) return seconds;
+  throw new UsageError(`--keep-for must be at most ${KEEP_DAYS_MAX}d, got "${time}"`);
 }
 
 /** Parses a value of `--env`. Errors never quote it, because it may be a secret. */
