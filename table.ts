@@ -67,5 +67,6 @@ export {
   type SqlValue,
 } from "./table/sql.ts";
 export type { ColumnStatistics } from "./table/summaries.ts";
-export { type PersistedTable, type Row, Table } from "./table/table.ts";
+export type { Row } from "./table/row_types.ts";
+export { type PersistedTable, Table } from "./table/table.ts";
 export type { Direction, JoinKind } from "./table/tasks/common/contract.ts";

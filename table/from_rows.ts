@@ -15,6 +15,7 @@ import { BadRowError, typeName } from "../formats/common/writer.ts";
 import { encoderOf, temporalType } from "../formats/parquet/parquet_encoders.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { checkArgument, listFrom } from "../runtime/options/options.ts";
+import type { FromRows } from "./row_types.ts";
 import { fromBag } from "./sources.ts";
 import type { Table } from "./table.ts";
 
@@ -44,13 +45,17 @@ const PASS_COLUMNS = 'Pass the types, as in fromRows(client, rows, { id: "int32"
  * @param columns The properties to take, with their types, as in `Table.as`.
  * @throws {TypeError} If a value does not fit its column, or there are neither rows nor `columns`.
  */
-export function fromRows(client: Submitter, rows: Iterable<object>, columns?: ParquetColumns): Table {
+export function fromRows<T extends object, const C extends ParquetColumns = never>(
+  client: Submitter,
+  rows: Iterable<T>,
+  columns?: C,
+): Table<FromRows<T, C>> {
   const submitter = submitterOf("fromRows", client);
   const list = listFrom("fromRows", "an array of objects", rows);
   const other = list.findIndex((row) => !isStruct(row));
   if (other >= 0) throw wrongArgument(`fromRows: row ${other} is ${typeName(list[other])}, not an object`);
   if (columns !== undefined) checkArgument("fromRows", "columns", columns, PARQUET_COLUMNS);
-  const types = columns ?? columnsOf(list, []);
+  const types: ParquetColumns = columns ?? columnsOf(list, []);
   for (const { name, type } of declaredFields(types)) {
     const encode = encoderOf(name, type);
     list.forEach((row, i) => {
@@ -63,7 +68,7 @@ export function fromRows(client: Submitter, rows: Iterable<object>, columns?: Pa
     });
   }
   const partitions = Math.max(Math.ceil(list.length / PARTITION_ROWS), 1);
-  return fromBag(from(submitter, list, { partitions }), types).as(types);
+  return fromBag(from(submitter, list, { partitions }), types).as(types) as Table<FromRows<T, C>>;
 }
 
 /** Returns the types of the properties of some objects. @param path The names that lead to them. */

@@ -11,12 +11,13 @@ export interface PartitionOptions {
 }
 
 /** Options of `Table.join`. */
-export interface JoinOptions extends PartitionOptions {
+export interface JoinOptions<How extends JoinKind = JoinKind, Suffix extends string = string>
+  extends PartitionOptions {
   /**
    * The kind of join, as in SQL. `"semi"` and `"anti"` give only the left columns, and `"cross"` takes `[]`
    * as its keys. Default: `"inner"`.
    */
-  how?: JoinKind;
+  how?: How;
   /**
    * A further condition for a match, as in SQL's `ON`. It names columns as the result does, with the
    * `suffix`. Default: none.
@@ -25,17 +26,21 @@ export interface JoinOptions extends PartitionOptions {
   /**
    * Is added to the name of each right column that the left side has too. Default: such a join is refused.
    */
-  suffix?: string;
+  suffix?: Suffix;
 }
 
 /** Options of `Table.joinAsof`. */
-export interface AsofOptions extends PartitionOptions, Pick<JoinOptions, "suffix"> {
+export interface AsofOptions<
+  By = JoinKeys,
+  How extends "left" | "inner" = "left" | "inner",
+  Suffix extends string = string,
+> extends PartitionOptions, Pick<JoinOptions<How, Suffix>, "suffix"> {
   /** Columns that must be equal, as in `join`. Default: none, and each task reads the whole right side. */
-  by?: JoinKeys;
+  by?: By;
   /**
    * Whether a left row without a match is kept, with nulls, or dropped. Default: `"left"`, which keeps it.
    */
-  how?: "left" | "inner";
+  how?: How;
   /** Whether to match the last row at or before, or the first at or after. Default: `"backward"`. */
   direction?: "backward" | "forward";
 }
@@ -47,11 +52,11 @@ export interface SortOptions extends PartitionOptions {
 }
 
 /** Options of `Table.distinct` with keys. */
-export interface DistinctOptions extends PartitionOptions {
+export interface DistinctOptions<Order = SortOrder> extends PartitionOptions {
   /**
    * Keeps the first row of each key in this order. Default: the first of a sorted Table, and otherwise any.
    */
-  order?: SortOrder;
+  order?: Order;
 }
 
 /** Options of `Table.sample`. */
@@ -70,17 +75,17 @@ export interface PivotOptions {
 }
 
 /** Options of `Table.unpivot`. */
-export interface UnpivotOptions {
+export interface UnpivotOptions<Name extends string = string, Value extends string = string> {
   /** The column that gets the names of the former columns. Default: `"name"`. */
-  name?: string;
+  name?: Name;
   /** The column that gets their values. Default: `"value"`. */
-  value?: string;
+  value?: Value;
 }
 
 /** Options of `Table.explode`. */
-export interface ExplodeOptions {
+export interface ExplodeOptions<KeepsEmpty extends boolean = boolean> {
   /** Whether a list that is empty or `NULL` gives one row with `NULL`. Default: false, and it gives none. */
-  keepEmpty?: boolean;
+  keepEmpty?: KeepsEmpty;
 }
 
 /** Options of `Table.intersect` and `Table.except`. */

@@ -18,6 +18,7 @@ import { wrongArgument } from "../internal/errors.ts";
 import type { Validator } from "../internal/options/validators.ts";
 import { checkArgument } from "../runtime/options/options.ts";
 import { planOfBag } from "./bags.ts";
+import type { Declaring, ReadRow, Row, TableRow } from "./row_types.ts";
 import { newTable, type Table } from "./table.ts";
 
 /** Options of {@linkcode readParquet}. */
@@ -89,7 +90,15 @@ export function readParquet(client: Submitter, paths: Paths, options: ReadParque
  *
  * @throws {TypeError} If a path or an option is invalid.
  */
-export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions = {}): Table {
+export function readCsv<
+  const C extends ParquetColumns = ParquetColumns,
+  const T extends ParquetColumns = ParquetColumns,
+  const Path extends boolean | string | undefined = false,
+>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadCsvOptions & Declaring<C, T, Path> = {},
+): Table<ReadRow<C, T, Path>> {
   return read("readCsv", client, tableSourceOf("csv", paths, options));
 }
 
@@ -112,7 +121,15 @@ export function readCsv(client: Submitter, paths: Paths, options: ReadCsvOptions
  *
  * @throws {TypeError} If a path or an option is invalid.
  */
-export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonOptions = {}): Table {
+export function readNdjson<
+  const C extends ParquetColumns = ParquetColumns,
+  const T extends ParquetColumns = ParquetColumns,
+  const Path extends boolean | string | undefined = false,
+>(
+  client: Submitter,
+  paths: Paths,
+  options: ReadNdjsonOptions & Declaring<C, T, Path> = {},
+): Table<ReadRow<C, T, Path>> {
   return read("readNdjson", client, tableSourceOf("ndjson", paths, options));
 }
 
@@ -133,7 +150,7 @@ export function readNdjson(client: Submitter, paths: Paths, options: ReadNdjsonO
  *
  * @param columns The names and types, as in the option `columns` of `Bag.writeParquet`.
  */
-export function fromBag(bag: Bag<object>, columns: ParquetColumns): Table {
+export function fromBag<const C extends ParquetColumns>(bag: Bag<object>, columns: C): Table<TableRow<C>> {
   checkArgument("fromBag", "bag", bag, BAG);
   checkArgument("fromBag", "columns", columns, PARQUET_COLUMNS);
   const { submitter, plan } = planOfBag(bag, declaredFields(columns));
@@ -148,6 +165,6 @@ const BAG: Validator = {
   accepts: (value) => value instanceof Bag,
 };
 
-function read(method: string, client: Submitter, source: Source): Table {
+function read<R extends Row>(method: string, client: Submitter, source: Source): Table<R> {
   return newTable(submitterOf(method, client), { method, origin: { ...source, blocks: BLOCKS } });
 }

@@ -11,7 +11,7 @@ import type { JobOptions } from "../collection/job.ts";
 import { writeOutput, type Written } from "../collection/output.ts";
 import { iterateJob, runJob, separateOptions } from "../collection/runs.ts";
 import type { WriteCsvOptions, WriteOptions, WriteTextOptions } from "../formats/common/format.ts";
-import type { ParquetColumns, ParquetType, ParquetValue } from "../formats/common/parquet_columns.ts";
+import type { ParquetColumns, ParquetType } from "../formats/common/parquet_columns.ts";
 import { sinkOf } from "../formats/options.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
@@ -40,16 +40,40 @@ import { pivot } from "./pivot.ts";
 import { type CheckedQuery, checkQuery, type Plan } from "./plans.ts";
 import { mediaOf, outlineOf, type Preview, PREVIEW_ROWS, previewOf, printPreview } from "./preview.ts";
 import { allRows, partitionRows, writerOf } from "./results.ts";
+import type {
+  Combined,
+  Computed,
+  DeclaredRow,
+  Deriver,
+  Exploded,
+  Extended,
+  Grouped,
+  Joined,
+  JoinKeysIn,
+  KeysIn,
+  Merged,
+  NameIn,
+  NamesIn,
+  OrderIn,
+  Renamed,
+  Result,
+  Row,
+  Selected,
+  TableRow,
+  Unpivoted,
+  With,
+  Without,
+} from "./row_types.ts";
 import { type Expression, Sql } from "./sql.ts";
-import { statisticsPlan, valueCountsPlan } from "./summaries.ts";
+import { type ColumnStatistics, statisticsPlan, valueCountsPlan } from "./summaries.ts";
 import { storeResult } from "./stored.ts";
-import type { Derived, Step, Use } from "./tasks/common/contract.ts";
+import type { Derived, JoinKind, Step, Use } from "./tasks/common/contract.ts";
 
-/** A row of a Table. The manual lists the JavaScript type of each SQL type. */
-export type Row = Record<string, unknown>;
+/** The type of the rows of a Table. @internal */
+export type RowIn<T> = T extends AsyncIterable<infer R> ? R : never;
 
 /** A Table whose rows are stored on the workers; see {@linkcode Table.persist}. */
-export interface PersistedTable extends Table, Disposable {
+export interface PersistedTable<out R extends Row = Row> extends Table<R>, Disposable {
   /** Frees the rows, as `using` does. This Table, and those made from it, can't be run afterwards. */
   release(): void;
 }
@@ -58,7 +82,10 @@ const AS_TABLE: Use = { kind: "table" };
 const AS_OBJECTS: Use = { kind: "javascript" };
 
 /** Creates a Table that no method of another has made. */
-export let newTable: (submitter: Submitter, plan: Omit<Plan, "inputs" | "pure"> & Partial<Plan>) => Table;
+export let newTable: <R extends Row = Row>(
+  submitter: Submitter,
+  plan: Omit<Plan, "inputs" | "pure"> & Partial<Plan>,
+) => Table<R>;
 /** Returns how a Table is made. */
 export let planOf: (table: Table) => Plan;
 
@@ -69,6 +96,10 @@ export let planOf: (table: Table) => Plan;
  * Methods that return a Table only describe work. The others run a job, which first checks all expressions,
  * and rejects with a `TypeError` if one is wrong or would act by partition. The result is that of one DuckDB.
  * Rows have an order only after {@linkcode Table.sort}.
+ *
+ * `R` is the type of its rows. If a source declares all columns, a misspelt name does not compile. A column
+ * that an expression computes is `unknown` until {@linkcode Table.as} declares it. Any Table is a plain
+ * `Table`.
  *
  * ```ts
  * // needs --allow-ffi --allow-write
@@ -81,7 +112,7 @@ export let planOf: (table: Table) => Plan;
  * console.log(await sales.aggregate([], { total: "sum(amount)" }).toArray()); // [ { total: 7 } ]
  * ```
  */
-export class Table implements AsyncIterable<Row> {
+export class Table<out R extends Row = Row> implements AsyncIterable<R> {
   readonly #submitter: Submitter;
   readonly #plan: Plan;
 
@@ -110,7 +141,7 @@ export class Table implements AsyncIterable<Row> {
   }
 
   /** Keeps the rows for which `condition` is true. */
-  filter(condition: Expression): Table {
+  filter(condition: Expression): Table<R> {
     return this.#with(operators.filter(this.#plan, condition));
   }
 
@@ -118,14 +149,16 @@ export class Table implements AsyncIterable<Row> {
    * Keeps only these columns. A string is the name of a column, and an object computes columns, as in
    * `select("id", { gross: "net * 1.2" })`.
    */
-  select(...columns: readonly (string | Expressions)[]): Table {
+  select<const C extends readonly (string | Expressions)[]>(
+    ...columns: NamesIn<R, C>
+  ): Table<Selected<R, C[number]>> {
     return this.#with(operators.select(this.#plan, columns));
   }
 
   /**
    * Adds columns, or replaces those of the same names. In an expression, such a name means the old column.
    */
-  withColumns(columns: Expressions): Table {
+  withColumns<C extends Expressions>(columns: C): Table<Extended<R, C>> {
     return this.#with(operators.withColumns(this.#plan, columns));
   }
 
@@ -139,24 +172,24 @@ export class Table implements AsyncIterable<Row> {
    * @param inputs A name or an expression for each of its arguments. SQL's `NULL` is passed as `null`.
    * @throws {FunctionSourceError} If `fn` can't be sent.
    */
-  derive<const T extends ParquetType, Args extends unknown[]>(
-    name: string,
+  derive<const T extends ParquetType, const I extends readonly Expression[], N extends string = string>(
+    name: N,
     type: T,
-    inputs: readonly Expression[],
-    fn: (...values: Args) => ParquetValue<T> | (null extends ParquetValue<T> ? undefined : never),
-  ): Table {
+    inputs: I,
+    fn: Deriver<R, I, T>,
+  ): Table<With<R, TableRow<Record<N, T>>>> {
     checkArgument("Table.derive", "fn", fn, FUNCTION);
     const fixed = fixedValue(fn, Table.prototype.derive) as Derived["fn"];
     return this.#with(operators.derive(this.#plan, name, type, inputs, fixed));
   }
 
   /** Gives columns new names, as in `rename({ old_name: "new_name" })`. They keep their places. */
-  rename(names: Readonly<Record<string, string>>): Table {
-    return this.#with(operators.rename(this.#plan, names));
+  rename<const M extends Readonly<Record<string, string>>>(names: KeysIn<R, M>): Table<Renamed<R, M>> {
+    return this.#with(operators.rename(this.#plan, names as M));
   }
 
   /** Keeps all columns but these. */
-  drop(...names: readonly string[]): Table {
+  drop<const N extends readonly string[]>(...names: NamesIn<R, N>): Table<Result<R, Without<R, N[number]>>> {
     return this.#with(operators.drop(this.#plan, names));
   }
 
@@ -168,19 +201,19 @@ export class Table implements AsyncIterable<Row> {
    * Numbers convert into each other, and so do days and timestamps; any other mismatch is refused before rows
    * are read. A value that would change fails the job, and so does `NULL` without `?`.
    */
-  as(columns: ParquetColumns): Table {
-    return this.#with(operators.as(this.#plan, columns));
+  as<const C extends ParquetColumns>(columns: KeysIn<R, C>): Table<With<R, DeclaredRow<C>>> {
+    return this.#with(operators.as(this.#plan, columns as C));
   }
 
   /**
    * Gives one row for each value of the keys `by`, with these and `columns`, as SQL's `GROUP BY` does. Keys
    * are written as in `select`: `["city", { year: "year(day)" }]`. Without keys, it gives one row for all.
    */
-  aggregate(
-    by: readonly (string | Expressions)[],
-    columns: Expressions,
+  aggregate<const By extends readonly (string | Expressions)[], C extends Expressions>(
+    by: NamesIn<R, By>,
+    columns: C,
     options: PartitionOptions = {},
-  ): Table {
+  ): Table<Grouped<R, By[number], Computed<C>>> {
     return this.#with(operators.aggregate(this.#plan, by, columns, options));
   }
 
@@ -188,13 +221,18 @@ export class Table implements AsyncIterable<Row> {
    * Adds columns with window functions, such as `"rank() over (order by amount desc)"`. Each `OVER` is
    * partitioned by the keys `by`. The rows of one key must fit into one task.
    */
-  window(by: readonly Key[], columns: Expressions, options: PartitionOptions = {}): Table {
+  window<const By extends readonly Key[], C extends Expressions>(
+    by: NamesIn<R, By>,
+    columns: C,
+    options: PartitionOptions = {},
+  ): Table<Extended<R, C>> {
     return this.#with(operators.window(this.#plan, by, columns, options));
   }
 
   /**
    * Gives one row for each value of `by`, and a column for each value of `on`, as in
-   * `pivot(["city"], "year", "sum(amount)")`. A column is named after its value, and `NULL` gives `"NULL"`.
+   * `pivot(["city"], "year", "sum(amount)")`. A column is named after its value, `NULL` gives `"NULL"`, and
+   * an empty text `"(empty)"`.
    *
    * Without the option `values`, each job computes the cells first to find the columns, also for `schema` and
    * `explain`. It rejects with a `TypeError` if there are more than 1,000 values.
@@ -202,12 +240,12 @@ export class Table implements AsyncIterable<Row> {
    * @param cells An aggregate, or several by name, which give columns such as `2026_total`. A cell without
    * rows has the aggregate of none: 0 for a count, and `NULL` for a sum.
    */
-  pivot(
-    by: readonly (string | Expressions)[],
-    on: Key,
+  pivot<const By extends readonly (string | Expressions)[], const On extends Key>(
+    by: NamesIn<R, By>,
+    on: NameIn<R, On>,
     cells: Expression | Expressions,
     options: PivotOptions = {},
-  ): Table {
+  ): Table<Grouped<R, By[number], Row>> {
     return this.#with(pivot(this.#plan, by, on, cells, options));
   }
 
@@ -217,31 +255,48 @@ export class Table implements AsyncIterable<Row> {
    *
    * @param columns Their names, or those of all others, as in `{ except: ["id"] }`. They need a common type.
    */
-  unpivot(
-    columns: readonly string[] | { readonly except: readonly string[] },
-    options: UnpivotOptions = {},
-  ): Table {
+  unpivot<
+    const N extends readonly string[] = never,
+    const Kept extends readonly string[] = never,
+    Name extends string = "name",
+    Value extends string = "value",
+  >(
+    columns: NamesIn<R, N> | { readonly except: NamesIn<R, Kept> },
+    options: UnpivotOptions<Name, Value> = {},
+  ): Table<
+    Unpivoted<
+      R,
+      [Kept] extends [never] ? Without<R, N[number]> : Grouped<R, Kept[number], unknown>,
+      Name,
+      Value
+    >
+  > {
     return this.#with(operators.unpivot(this.#plan, columns, options));
   }
 
   /**
    * Gives a row for each item of a list, which takes the place of the list. The other columns are repeated.
    */
-  explode(name: string, options: ExplodeOptions = {}): Table {
+  explode<N extends string, KeepsEmpty extends boolean = false>(
+    name: NameIn<R, N>,
+    options: ExplodeOptions<KeepsEmpty> = {},
+  ): Table<Exploded<R, N, KeepsEmpty>> {
     return this.#with(operators.explode(this.#plan, name, options));
   }
 
-  /** Keeps one of each set of equal rows. */
-  distinct(options?: PartitionOptions): Table;
   /**
-   * Keeps one whole row for each value of the keys, as in `distinct(["user"], { order: { time: "desc" } })`.
-   * The result is not sorted.
+   * Keeps one of each set of equal rows. With keys, it keeps one whole row for each of their values, as in
+   * `distinct(["user"], { order: { time: "desc" } })`. The result is not sorted.
+   *
+   * @param by One key or several. For whole rows, leave it out, or pass the options in its place.
    */
-  distinct(by: Key | readonly Key[], options?: DistinctOptions): Table;
-  distinct(by: Key | readonly Key[] | PartitionOptions = {}, options?: DistinctOptions): Table {
+  distinct<const By extends readonly Key[], const N extends Key, const O extends SortOrder>(
+    by: NamesIn<R, By> | NameIn<R, N> | PartitionOptions = {},
+    options?: DistinctOptions<OrderIn<R, O>>,
+  ): Table<R> {
     return this.#with(
       typeof by === "string" || by instanceof Sql || Array.isArray(by) || options !== undefined
-        ? operators.distinctOn(this.#plan, by as Key | readonly Key[], options)
+        ? operators.distinctOn(this.#plan, by as Key | readonly Key[], options as DistinctOptions)
         : operators.distinct(this.#plan, by as PartitionOptions),
     );
   }
@@ -254,9 +309,18 @@ export class Table implements AsyncIterable<Row> {
    *
    * @param on With the option `where`, or in a cross join, it may be `[]`.
    */
-  join(right: Table, on: JoinKeys, options: JoinOptions = {}): Table {
+  join<
+    Right extends Row,
+    const On extends JoinKeys,
+    How extends JoinKind = "inner",
+    Suffix extends string = never,
+  >(
+    right: Table<Right>,
+    on: JoinKeysIn<R, Right, On>,
+    options: JoinOptions<How, Suffix> = {},
+  ): Table<Joined<R, Right, Merged<On>, How, Suffix>> {
     checkArgument("Table.join", "right", right, TABLE);
-    return this.#with(operators.join(this.#plan, right.#plan, on, options));
+    return this.#with(operators.join(this.#plan, right.#plan, on as On, options));
   }
 
   /**
@@ -267,26 +331,36 @@ export class Table implements AsyncIterable<Row> {
    * @param on The column to compare, or `{ left_name: "right_name" }`. If both have one name, the result has
    * the left value.
    */
-  joinAsof(right: Table, on: string | Readonly<Record<string, string>>, options: AsofOptions = {}): Table {
+  joinAsof<
+    Right extends Row,
+    const On extends string | Readonly<Record<string, string>>,
+    const By extends JoinKeys = [],
+    How extends "left" | "inner" = "left",
+    Suffix extends string = never,
+  >(
+    right: Table<Right>,
+    on: JoinKeysIn<R, Right, On>,
+    options: AsofOptions<JoinKeysIn<R, Right, By>, How, Suffix> = {},
+  ): Table<Joined<R, Right, Merged<On | By>, How, Suffix>> {
     checkArgument("Table.joinAsof", "right", right, TABLE);
-    return this.#with(operators.joinAsof(this.#plan, right.#plan, on, options));
+    return this.#with(operators.joinAsof(this.#plan, right.#plan, on as On, options as AsofOptions));
   }
 
   /**
    * Sorts the rows by some keys, with nulls last by default. The methods that work row by row keep that
    * order, and so do `limit`, `offset`, `persist`, `toBag` and those that give or write rows.
    */
-  sort(order: SortOrder, options: SortOptions = {}): Table {
-    return this.#with(operators.sort(this.#plan, order, options));
+  sort<const O extends SortOrder>(order: OrderIn<R, O>, options: SortOptions = {}): Table<R> {
+    return this.#with(operators.sort(this.#plan, order as O, options));
   }
 
   /** Keeps `count` rows: the first after a sort, and otherwise any. It reads few partitions beyond them. */
-  limit(count: number): Table {
+  limit(count: number): Table<R> {
     return this.#with(operators.slice("limit", this.#plan, count));
   }
 
   /** Leaves out `count` rows: the first after a sort, and otherwise any. */
-  offset(count: number): Table {
+  offset(count: number): Table<R> {
     return this.#with(operators.slice("offset", this.#plan, count));
   }
 
@@ -298,32 +372,32 @@ export class Table implements AsyncIterable<Row> {
    * runs again. The partitions of files follow their sizes and `blockSize`, and those of a join also the
    * number of threads. For a choice by key alone, filter by `hash(id) % 100 < 5`.
    */
-  sample(size: number | { readonly rows: number }, options: SampleOptions = {}): Table {
+  sample(size: number | { readonly rows: number }, options: SampleOptions = {}): Table<R> {
     return this.#with(operators.sample(this.#plan, size, options));
   }
 
   /**
    * Adds the rows of other Tables, as SQL's `UNION ALL BY NAME` does: a column that one lacks is null there.
    */
-  concat(...others: readonly Table[]): Table {
+  concat<Others extends readonly Table[]>(...others: Others): Table<Combined<R, RowIn<Others[number]>>> {
     for (const other of others) checkArgument("Table.concat", "others", other, TABLE);
     return this.#with(operators.concat("concat", [this, ...others].map(planOf)));
   }
 
   /** Like {@linkcode Table.concat}, but keeps one of each set of equal rows. */
-  union(...others: readonly Table[]): Table {
+  union<Others extends readonly Table[]>(...others: Others): Table<Combined<R, RowIn<Others[number]>>> {
     for (const other of others) checkArgument("Table.union", "others", other, TABLE);
     return this.#with(operators.concat("union", [this, ...others].map(planOf)));
   }
 
   /** Keeps the rows that `other` has too. Both need the same columns, in any order. `NULL` equals `NULL`. */
-  intersect(other: Table, options: SetOptions = {}): Table {
+  intersect<Other extends Row>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
     checkArgument("Table.intersect", "other", other, TABLE);
     return this.#with(operators.compared("intersect", this.#plan, other.#plan, options));
   }
 
   /** Keeps the rows that `other` lacks. Both need the same columns, in any order. `NULL` equals `NULL`. */
-  except(other: Table, options: SetOptions = {}): Table {
+  except<Other extends Row>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
     checkArgument("Table.except", "other", other, TABLE);
     return this.#with(operators.compared("except", this.#plan, other.#plan, options));
   }
@@ -332,7 +406,7 @@ export class Table implements AsyncIterable<Row> {
    * Gives a row of statistics for each column: its name, type, counts, extremes, mean, standard deviation and
    * quartiles. None is an estimate; for that, a job reads the columns of numbers three times.
    */
-  describe(): Table {
+  describe(): Table<ColumnStatistics> {
     return this.#with(statisticsPlan(this.#plan));
   }
 
@@ -340,12 +414,14 @@ export class Table implements AsyncIterable<Row> {
    * Gives a row for each value of some columns, `NULL` included, with the number of its rows as `count`. The
    * most frequent come first, and equally frequent ones in ascending order.
    */
-  valueCounts(...columns: readonly string[]): Table {
+  valueCounts<const N extends readonly string[]>(
+    ...columns: NamesIn<R, N>
+  ): Table<With<Grouped<R, N[number], unknown>, { count: bigint }>> {
     return this.#with(valueCountsPlan(this.#plan, columns));
   }
 
   /** Returns a Bag of the rows, in their order. `T` is not checked against them. */
-  toBag<T = Row>(): Bag<T> {
+  toBag<T = R>(): Bag<T> {
     return bagOf(this.#submitter, this.#plan);
   }
 
@@ -353,14 +429,14 @@ export class Table implements AsyncIterable<Row> {
    * Computes the rows, and keeps them on the workers for further jobs. They are spilled to disk like any
    * result, and computed again if their worker is lost.
    */
-  async persist(options: JobOptions = {}): Promise<PersistedTable> {
+  async persist(options: JobOptions = {}): Promise<PersistedTable<R>> {
     const { plan, release } = await this.#run("persist", options, AS_TABLE, async (query) => {
       const rows = await storeResult(query, "persist", "persisted", false);
       await query.stages.job.checkRows();
       query.stages.job.disown(rows.stored.map(({ piece }) => piece));
       return rows;
     });
-    const table = newTable(this.#submitter, plan);
+    const table = newTable<R>(this.#submitter, plan);
     return Object.assign(table, { release, [Symbol.dispose]: release });
   }
 
@@ -386,14 +462,14 @@ export class Table implements AsyncIterable<Row> {
   }
 
   /** Returns all rows. They must fit into this program's memory. `T` is not checked against them. */
-  async toArray<T = Row>(options: JobOptions = {}): Promise<T[]> {
+  async toArray<T = R>(options: JobOptions = {}): Promise<T[]> {
     return await this.#rows("toArray", options) as T[];
   }
 
   /** Returns `count` rows, as `limit(count).toArray()` does. Default: 10. */
-  async head(count: number = PREVIEW_ROWS, options: JobOptions = {}): Promise<Row[]> {
+  async head(count: number = PREVIEW_ROWS, options: JobOptions = {}): Promise<R[]> {
     checkArgument("Table.head", "count", count, whole(0));
-    return await this.limit(count).#rows("head", options);
+    return await this.limit(count).#rows("head", options) as R[];
   }
 
   /**
@@ -409,8 +485,8 @@ export class Table implements AsyncIterable<Row> {
    * Returns all values of each column, by its name. They are those of `toArray`, but numbers are in a
    * `Float64Array` and `bigint`s in a `BigInt64Array`, unless one is `NULL` or needs more than 64 bits.
    */
-  async toColumns(options: JobOptions = {}): Promise<Columns<Row>> {
-    return await this.#run("toColumns", options, AS_OBJECTS, allColumns);
+  async toColumns<T = R>(options: JobOptions = {}): Promise<Columns<T>> {
+    return await this.#run("toColumns", options, AS_OBJECTS, allColumns) as Columns<T>;
   }
 
   /**
@@ -424,7 +500,7 @@ export class Table implements AsyncIterable<Row> {
   }
 
   /** Yields the rows, and fetches one partition at a time. Leaving the loop cancels the job. */
-  async *values<T = Row>(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
+  async *values<T = R>(options: IterateOptions = {}): AsyncGenerator<T, undefined> {
     checkOptions("Table.values", options, ITERATE_OPTIONS);
     yield* iterateJob<T>(this.#submitter, options, async (job) => {
       const query = await checkQuery(job, this.#plan, "Table.values", AS_OBJECTS);
@@ -433,7 +509,7 @@ export class Table implements AsyncIterable<Row> {
   }
 
   /** Same as {@linkcode Table.values}, for `for await`. */
-  [Symbol.asyncIterator](): AsyncGenerator<Row, undefined> {
+  [Symbol.asyncIterator](): AsyncGenerator<R, undefined> {
     return this.values();
   }
 
@@ -459,7 +535,7 @@ export class Table implements AsyncIterable<Row> {
     return this.#write("writeNdjson", "ndjson", folder, options);
   }
 
-  #with(plan: Plan): Table {
+  #with<T extends Row>(plan: Plan): Table<T> {
     return new Table(this.#submitter, plan);
   }
 

@@ -9,7 +9,8 @@ import type { TextRow } from "./aligned_text.ts";
 import { lastStage } from "./build.ts";
 import { checkQuery } from "./plans.ts";
 import { type Stage, type Stages, withClauses } from "./stages.ts";
-import { planOf, type Row, type Table } from "./table.ts";
+import type { Row } from "./row_types.ts";
+import { planOf, type Table } from "./table.ts";
 import type { Piece, Schema, Size, Step } from "./tasks/common/contract.ts";
 import { identifier, named, RESERVED, select } from "./tasks/common/sql_text.ts";
 

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { from } from "../../bag.ts";
-import { fromBag, query, type Table } from "../../table.ts";
+import { fromBag, query, type Row, type Table } from "../../table.ts";
 import { installDuckDb } from "../../tools/setup/duckdb.ts";
 import { pythonWithDask } from "../../tools/setup/python.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
@@ -116,7 +116,7 @@ Deno.test("A Table hands on its columns", async (t) => {
         day: "date '2024-01-01' + id",
         ["__proto__"]: "{a: [id::bigint, null]}",
       });
-      const [columns, expected] = [await table.toColumns(), await table.toArray()];
+      const [columns, expected] = [await table.toColumns(), await table.toArray<Row>()];
       assertEquals(Object.keys(columns), Object.keys(await table.schema()));
       for (const [name, values] of Object.entries(columns)) {
         const kind = /^(?:id|double|money)$/.test(name)

@@ -22,6 +22,7 @@ const EXACT: readonly (readonly [string, ParquetType, unknown])[] = [
   [WIDE, "string", WIDE],
   ["'a'::enum('a')", "string", "a"],
   ["date '2026-01-02'", "string", "2026-01-02"],
+  ["null", "string[]?", null],
   ["null::bigint", "number?", null],
   ["timestamp '2026-01-02'", "day", new Date("2026-01-02")],
   [`timestamp '${INSTANT}'`, "instant(us)", INSTANT],
@@ -66,6 +67,35 @@ Deno.test("Table.as", async (t) => {
     const table = query(client, `select ${EXACT.map(([value], i) => `${value} as c${i}`)}`)
       .as(Object.fromEntries(EXACT.map(([, type], i) => [`c${i}`, type])));
     assertSame(Object.values((await table.toArray())[0] ?? {}), EXACT.map(([, , value]) => value));
+  });
+
+  await t.step("converts between all types of numbers, and between all types of times", async () => {
+    const families: [string, string[], [ParquetType, unknown][]][] = [
+      [
+        "7",
+        ["utinyint", "hugeint", "uhugeint", "float", "double", "decimal(4,1)", "decimal(38,9)"],
+        [
+          ["number", 7],
+          ["int32", 7],
+          ["bigint", 7n],
+          ["decimal(20,1)", "7.0"],
+        ],
+      ],
+      ["'1970-01-02'", ["date", "timestamp_s", "timestamp_ms", "timestamp", "timestamp_ns", "timestamptz"], [
+        ["day", new Date(864e5)],
+        ["date", new Date(864e5)],
+        ["timestamp(ns)", 864n * 10n ** 11n],
+      ]],
+      ["'00:00:01'", ["time", "time_ns"], [["time(us)", new Temporal.PlainTime(0, 0, 1)]]],
+    ];
+    const cases = families.flatMap(([value, sources, targets]) =>
+      sources.flatMap((source) =>
+        targets.map(([type, expected]) => ({ sql: `${value}::${source}`, type, expected }))
+      )
+    );
+    const table = query(client, `select ${cases.map(({ sql, type }) => `${sql} as "${sql} ${type}"`)}`)
+      .as(Object.fromEntries(cases.map(({ sql, type }) => [`${sql} ${type}`, type])));
+    assertSame(Object.values((await table.toArray())[0] ?? {}), cases.map(({ expected }) => expected));
   });
 
   await t.step("fails for a value that would change", async () => {

@@ -56,6 +56,11 @@ Deno.test("Table", async (t) => {
     `select nullif(i * 4, 8) as id, nullif(i % 7, 2) as k, i / 2 as ${net} from range(30) t(i)`,
   );
 
+  await t.step("needs no expression of the user in the first job of a thread", async () => {
+    const lists = readParquet(client, `${folder.path}/sales-0.parquet`);
+    assertEquals(await lists.drop("kept").unpivot(["id", "k"]).toArray().then(({ length }) => length), 60);
+  });
+
   await t.step("rename and drop keep the order of columns and rows", async () => {
     await same(
       sales.sort({ id: "desc" }).rename({ ID: "k", k: "id", [CITY]: "__proto__ " }).drop("TAGS", NET),
@@ -95,6 +100,7 @@ Deno.test("Table", async (t) => {
     );
     await refuses(sales.aggregate([{ n: "sum(id)" }], {}), /^Table.aggregate: an aggregate function/);
     await refuses(sales.sort([[sql`unnest(tags)`, "asc"]]), /Use explode/);
+    await refuses(sales.aggregate(["abs(id)"], {}), /a string here is a name. For an expression/);
     await refuses(sales.distinct([sql`random()`]), /random\(\)/);
   });
 
@@ -153,6 +159,9 @@ Deno.test("Table", async (t) => {
       singleFile: true,
     });
     assertEquals((await Deno.readTextFile(path)).split(/\r?\n/), ["id,2,1", "1,0,1", ""]);
+    assertEquals(await sales.pivot([], sql`''`, "count(*)").toArray(), [{ "(empty)": 90n }]);
+    const dates = sales.pivot([], sql`date '2026-01-01' + k`, "count(*)", { values: ["2026-01-02"] });
+    assertEquals(await dates.toArray(), [{ "2026-01-02": 18n }]);
     const days = sales.pivot([], sql`date '2026-01-01' + k`, "max(id) - min(id)");
     assertEquals(await days.drop("NULL").toArray(), [
       { "2026-01-01": 85n, "2026-01-02": 85n, "2026-01-03": 85n, "2026-01-04": 85n },
@@ -263,6 +272,8 @@ Deno.test("Table", async (t) => {
     assertRowsAmong(await tenth.toArray(), await reference.rows("from many"));
     assertEquals(await tenth.count(), drawn.length);
     assertEquals(await ids(tenth.filter("id >= 3000")), drawn.filter((id) => Number(id) >= 3000));
+    const late = many.filter("id >= 5000").select("id");
+    assertEquals(await ids(tenth.join(late, "id")), drawn.filter((id) => Number(id) >= 5000));
     assertNotEquals(await ids(many.sample(0.1, { seed: 2 })), drawn);
     const unseeded = many.sample(0.1);
     assertEquals(await ids(unseeded), await ids(unseeded));

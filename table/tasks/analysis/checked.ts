@@ -47,6 +47,12 @@ export async function columnsNamed(
 ): Promise<Schema> {
   const unknown = names.find((name) => columnOf(input, name) === undefined);
   if (unknown === undefined) return names.map((name) => columnOf(input, name) as Column);
+  if (/\w\(|::|[+*|]/.test(unknown)) {
+    throw new Refusal(
+      `there is no column ${quoted(unknown)}, and a string here is a name. For an expression, write ` +
+        '{ name: "…" } in select and aggregate, and sql`…` in sort, window and distinct',
+    );
+  }
   await describe(session, input, `select ${identifier(unknown)}`);
   throw new Refusal(`there is no column ${quoted(unknown)}`); // it is a keyword, such as `user`
 }

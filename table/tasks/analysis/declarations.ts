@@ -11,7 +11,7 @@ import type { Session } from "../engine/session.ts";
 import { Refusal } from "../statements/syntax.ts";
 import { checkNames, columnsNamed, type Compiled, compiled, describe, type Of } from "./checked.ts";
 
-const NUMBERS = /^(?:U?(?:(?:TINY|SMALL|BIG|HUGE)INT|INTEGER)|BIGNUM|DECIMAL|FLOAT|DOUBLE)$/;
+const NUMBERS = /^(?:U?(?:(?:TINY|SMALL|BIG|HUGE)INT|INTEGER)|DECIMAL|FLOAT|DOUBLE)$/;
 const INSTANTS = /^(?:DATE|TIMESTAMP\w*)$/;
 const TIMES_OF_DAY = /^TIME(?:_NS)?$/;
 
@@ -68,7 +68,7 @@ function converted(
   if (wanted.kind === "json") return value;
   const [where, source] = [`the column ${quoted(path.join(""))}`, type.alias ?? `${type}`];
   const id = type.alias ?? duckdb.DuckDBTypeId[type.typeId] ?? "";
-  if (!SOURCES[wanted.kind].test(id)) {
+  if (id !== "SQLNULL" && !SOURCES[wanted.kind].test(id)) {
     throw new Refusal(
       `${where} has the type ${source}, not ${
         quoted(declaredName(wanted))
@@ -83,7 +83,8 @@ function converted(
     : [`when ${value} is null then ${fail(literal('a NULL. To allow that, add "?" to its type'))}`];
   const target = sqlTypeOf(wanted);
   let result = value;
-  if (wanted.kind === "list" || wanted.kind === "map") {
+  if (id === "SQLNULL") result = `null::${target}`;
+  else if (wanted.kind === "list" || wanted.kind === "map") {
     const item = `${RESERVED}item_${path.length}`;
     const own = converted(duckdb, item, type.valueType, wanted.item, [...path, "[]"]);
     if (own !== item || id === "ARRAY") result = `list_transform(${value}, lambda ${item}: ${own})`;
@@ -106,11 +107,13 @@ function converted(
     const cast = (value: string, type: string) =>
       `try_cast(${value}${isByText ? "::VARCHAR" : ""} as ${type})`;
     result = cast(value, target);
+    // DuckDB can't cast nanoseconds to these.
+    const back = /^TIMESTAMP_M?S$/.test(id) ? "TIMESTAMP" : source;
     const advice = `, which ${
       quoted(declaredName(wanted))
     } can't hold. Declare another type, or round it first`;
     cases.push(
-      `when ${cast(result, source)} is distinct from ${value} ` +
+      `when ${cast(result, back)} is distinct from ${value} ` +
         `then ${fail(literal("the value "), `${value}::VARCHAR`, literal(advice))}`,
     );
   }

@@ -7,6 +7,7 @@ import type { Declared } from "../../../formats/common/parquet_columns.ts";
 import type { Forms, Schema } from "../common/contract.ts";
 import { columnOf, folded } from "../common/sql_text.ts";
 import type { Catalog } from "../statements/catalog.ts";
+import { loadFunctions } from "../statements/functions.ts";
 import type { Relation } from "../statements/relations.ts";
 import { spelledOut } from "../statements/rewrites.ts";
 import { plainFormOf, relationOf } from "../statements/subqueries.ts";
@@ -54,6 +55,7 @@ export async function nested(
     const alias = inputName(i);
     return [alias, { ...source, alias, names: plainNames(relation.schema), ignoresOrder }];
   }));
+  await loadFunctions(catalog.session);
   const [parsed] = await parseStatements(catalog.session, statement);
   const columns = inputs.flatMap(({ relation }) => plainNames(relation.schema));
   const query = replaced(

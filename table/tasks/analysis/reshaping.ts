@@ -136,14 +136,14 @@ export async function checkSpread(
   const columns = values.flatMap((value) =>
     suffixes.map((suffix, i) => {
       const given = typeof value === "string" ? literal(value) : String(value);
-      const isOwn = `${identifier(PIVOT_KEY)} is not distinct from ${given}`;
+      const position = `list_position(list(${identifier(PIVOT_KEY)}), ${given})`;
       const [cell, empty] = [`${PIVOT_KEY} ${i}`, emptyName(`${PIVOT_KEY} ${i}`)];
-      // With `FILTER`, DuckDB's memory would grow with the square of the number of columns.
-      const found = `any_value(case when ${isOwn} then ${identifier(cell)} end)`;
+      // All columns share these lists. An aggregate for each would take seconds to plan.
+      const found = `list(${identifier(cell)})[${position}]`;
       const sql = columnOf(input, empty) === undefined
         ? found
-        : `case when bool_or(${isOwn}) then ${found} else any_value(${identifier(empty)}) end`;
-      return { name: `${value ?? "NULL"}${suffix}`, sql };
+        : `case when ${position} > 0 then ${found} else any_value(${identifier(empty)}) end`;
+      return { name: `${value === "" ? "(empty)" : value ?? "NULL"}${suffix}`, sql };
     })
   );
   if (keys.length + columns.length === 0) {
