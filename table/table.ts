@@ -69,7 +69,11 @@ import { type ColumnStatistics, statisticsPlan, valueCountsPlan } from "./summar
 import { storeResult } from "./stored.ts";
 import type { Derived, JoinKind, Step, Use } from "./tasks/common/contract.ts";
 
-/** The type of the rows of a Table. @internal */
+/**
+ * The type of the rows of a Table.
+ *
+ * @internal
+ */
 export type RowIn<T> = T extends AsyncIterable<infer R> ? R : never;
 
 /** A Table whose rows are stored on the workers; see {@linkcode Table.persist}. */

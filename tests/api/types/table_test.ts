@@ -96,6 +96,24 @@ async function methods(sales: Sales, users: Users, any: Table): Promise<void> {
   (await sales.toBag().toArray())[0]?.city.toUpperCase();
 }
 
+/** The compiler gives up on types that are nested 100 deep. */
+function longChain(table: Table<{ c0: string }>): void {
+  has<{ c12: string; x: Date }>()(
+    table.rename({ c0: "c1" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c1: "c2" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c2: "c3" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c3: "c4" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c4: "c5" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c5: "c6" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c6: "c7" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c7: "c8" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c8: "c9" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c9: "c10" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c10: "c11" }).withColumns({ x: "1" }).as({ x: "day" })
+      .rename({ c11: "c12" }).withColumns({ x: "1" }).as({ x: "day" }),
+  );
+}
+
 async function mistakes(sales: Sales, users: Users): Promise<void> {
   // @ts-expect-error: no such column
   sales.select("id", "citty");
@@ -166,6 +184,8 @@ async function untyped(client: Client, sales: Sales, users: Users, name: string,
   (name ? readCsv : readNdjson)(client, "a", { columns: { a: "string" } }).select("a");
   let closed = sales;
   closed = closed.filter("true").withColumns({ more: "1" });
+  for (const one of [name]) closed = closed.withColumns({ [one]: "1" });
+  const _given: Table<{ a: number }> = fromRows(client, [{ a: 1 }]);
   using _kept: PersistedTable = await closed.persist();
   const _rows: { other: number }[] = [
     ...await sales.toArray<{ other: number }>(),
@@ -174,5 +194,8 @@ async function untyped(client: Client, sales: Sales, users: Users, name: string,
 }
 
 Deno.test("the types of Tables compile", () => {
-  assertEquals([sources, methods, mistakes, untyped].map((one) => typeof one), Array(4).fill("function"));
+  assertEquals(
+    [sources, methods, longChain, mistakes, untyped].map((one) => typeof one),
+    Array(5).fill("function"),
+  );
 });
