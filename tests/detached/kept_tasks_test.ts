@@ -22,7 +22,11 @@ await client.with({ key: "report" }).submit(report, Deno.args[0], 7).exception()
 await client.with({ key: "pay", rerun: false }).submit(() => Promise.reject(new Error("declined"))).exception();
 await client.with({ key: "scale" }).submit(async (n: number) => {
   throw new RangeError(n * (await import("lib/rate.ts")).RATE + parse('{"cents":1}') + " is too much");
-}, 20).exception();`;
+}, 20).exception();
+await client.with({ key: "download" }).submit((name: string) => {
+  if (Deno.permissions.querySync({ name: "net" }).state === "granted") throw new Error("not on a worker");
+  return import(name);
+}, "npm:ms@0.7.0").exception();`;
 
 Deno.test("dask job inputs and dask job replay", async (t) => {
   await using cluster = await JobCluster.start();
@@ -41,7 +45,7 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
   }
   const { ended, keptTasks, keptUntil, failures } = await cluster.record("kept");
   const key = failures[0]?.key ?? "";
-  assertEquals([keptTasks, keptUntil], [4, (ended ?? 0) + 24 * 3600]);
+  assertEquals([keptTasks, keptUntil], [5, (ended ?? 0) + 24 * 3600]);
   await cluster.ask("admin", SCHEDULER_OPERATIONS.cancel_job, { job: "kept" }); // waits for a commit
   worker.kill("SIGKILL");
   cluster.scheduler.kill("SIGKILL");
@@ -50,7 +54,7 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
 
   await t.step("the record says what is kept, and how to get it", async () => {
     const { stdout } = await job("bob", "show", "kept");
-    assertMatch(stdout, /^Kept +4 of the failed tasks, with their inputs, until 2/m);
+    assertMatch(stdout, /^Kept +5 of the failed tasks, with their inputs, until 2/m);
     assertMatch(stdout, /"dask job inputs \w+" prints/);
   });
 
@@ -75,6 +79,11 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
   await t.step("replay finds the modules that an inline function imports", async () => {
     const { stderr } = await job("ann", "replay", "kept", "--key", "scale");
     assertMatch(stderr, /^RangeError: 42 is too much$/m);
+  });
+
+  await t.step("replay downloads no package, and names the flag that allows it", async () => {
+    const { stderr } = await job("ann", "replay", "kept", "--key", "download");
+    assertMatch(stderr, /ms@0\.7\.0[^]*--task-permissions import\n$/);
   });
 
   await t.step("replay has only the permissions that it is given", async () => {

@@ -13,13 +13,16 @@ import { decodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { errorText } from "../../../protocol/values/errors/error_text.ts";
 import { errorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { cleanStack } from "../../../worker/executor/guest/functions/stack_positions.ts";
+import { NOT_DOWNLOADED } from "../../../worker/executor/guest/modules/import_errors.ts";
 
 /** Matches Deno's advice after a missing permission, whose flag this command does not have. */
 const ADVICE = /run again with the --allow-(\w+) flag/g;
+const NO_DOWNLOADS = "A replay downloads nothing by default: run again with --task-permissions import";
 
 const sent = decodeMsgpack(await new Response(Deno.stdin.readable).bytes()) as
   & Omit<KeptTask, keyof NestedValues>
-  & NestedValues;
+  & NestedValues
+  & { readonly mayDownload: boolean };
 const args = sent.args instanceof Uint8Array ? sent.args : payloadOf(sent.args);
 const call = { ...sent, args, inputs: sent.inputs.map(payloadOf) };
 // The function is searched for in this module and its imports.
@@ -37,9 +40,10 @@ try {
   Deno.exit(0); // also if the task has left a timer
 } catch (error) {
   const text = errorText(errorInfo(error, (stack) => withLocalLines(cleanStack(stack))))
-    .replace(ADVICE, "run again with --task-permissions $1")
-    .replace(/--cached-only is specified/g, 'downloads need "--task-permissions import"');
+    .replace(ADVICE, "run again with --task-permissions $1");
+  const needsDownload = !sent.mayDownload &&
+    (text.includes(NOT_DOWNLOADED) || text.includes("--cached-only"));
   // deno-lint-ignore no-console
-  console.error(printableLines(text));
+  console.error(printableLines(needsDownload ? `${text}\n\n${NO_DOWNLOADS}` : text));
   Deno.exit(1);
 }

@@ -39,9 +39,10 @@ export async function replayInSandbox(
   };
   const options = { entry: ENTRY, heapMib: HEAP_MIB, isolatesStorage: true };
   const [run = "", ...rest] = denoArguments(options, permissions, {});
+  const mayDownload = granted.import !== undefined; // a download could carry data away
   const args = [
     run,
-    ...granted.import === undefined ? ["--cached-only"] : [], // a download could carry data away
+    ...mayDownload ? [] : ["--cached-only"],
     // "--quiet" would hide the debugger's URL.
     ...waitsForDebugger ? ["--inspect-wait", ...rest.filter((flag) => flag !== "--quiet")] : rest,
   ];
@@ -51,7 +52,7 @@ export async function replayInSandbox(
     stdout: "inherit",
     stderr: "inherit",
   });
-  const input = ReadableStream.from([encodeMsgpack({ ...task, ...nestedValues(task) })]);
+  const input = ReadableStream.from([encodeMsgpack({ ...task, ...nestedValues(task), mayDownload })]);
   await input.pipeTo(child.stdin).catch(() => {}); // a process that fails at its start has said why
   return (await child.status).code;
 }
