@@ -39,13 +39,13 @@ const SLOW = /^tests\/(?:bag|cache|cli|cluster|failures|hosts|interop|journal|si
 const ALWAYS: readonly string[] = ["tests/cluster/error_classes_test.ts", "tests/interop/rights.ts"];
 
 /**
- * Leaves out every other slow test module, unless `seed` is undefined. The choice uses higher digits of the
- * seed than {@linkcode gateSample} does, or a module would only ever run with half of its samples.
+ * Keeps only every third slow test module, unless `seed` is undefined. The choice uses higher digits of the
+ * seed than {@linkcode gateSample} does, or a module would only ever run with some of its samples.
  */
 export function gateModules(paths: readonly string[], seed: number | undefined = gateSeed()): string[] {
   const slow = paths.filter((path) => SLOW.test(path) && !ALWAYS.includes(path));
-  const omitted = new Set(seed === undefined ? [] : sampleOf(slow, 2, Math.floor(seed / 4096)));
-  return paths.filter((path) => !omitted.has(path));
+  const chosen = seed === undefined ? slow : sampleOf(slow, 3, Math.floor(seed / 4096));
+  return paths.filter((path) => chosen.includes(path) || !slow.includes(path));
 }
 
 function gateSeed(): number | undefined {

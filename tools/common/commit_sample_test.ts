@@ -25,11 +25,12 @@ Deno.test("gateSample takes a sample only if TEST_SAMPLE is a number", async () 
   assertStringIncludes(stderr, 'TEST_SAMPLE must be a whole number, but is "abc"');
 });
 
-Deno.test("gateModules keeps all quick modules, and covers the slow ones in two samples", () => {
+Deno.test("gateModules keeps all quick modules, and covers the slow ones in three samples", () => {
   const [quick, slow] = [["tests/security/a_test.ts", "tests/interop/rights.ts"], [
     "tests/table/a.ts",
     "tests/cli/b_test.ts",
+    "tests/bag/c_test.ts",
   ]];
-  const samples = [0, 4096].map((seed) => gateModules([...quick, ...slow], seed));
-  assertEquals(samples, [[...quick, slow[1]], [...quick, slow[0]]]);
+  const samples = [0, 4096, 8192].map((seed) => gateModules([...quick, ...slow], seed));
+  assertEquals(samples, [[...quick, slow[0]], [...quick, slow[2]], [...quick, slow[1]]]);
 });
