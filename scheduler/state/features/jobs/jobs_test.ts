@@ -244,6 +244,17 @@ Deno.test("Jobs lists failures of each function and each distinct error, however
   }
 });
 
+Deno.test("Jobs lists a new error after many whose messages differ in a name", () => {
+  const fixture = new JobsFixture();
+  const client = fixture.connect("etl");
+  const messages = [..."abcdefghijklmnopqrstuvwxyz"].map((name) => `No such user: ${name}`);
+  for (const [i, message] of [...messages, "No space left"].entries()) {
+    fixture.submit(client, [`load-${i}`]);
+    fixture.run(`load-${i}`, 1, new Error(message));
+  }
+  assertMatch(fixture.record("etl").failures.at(-1)?.error ?? "", /^Error: No space left/);
+});
+
 Deno.test("Jobs ends a job as cancelled if all its tasks were, unless its program then fails", () => {
   const fixture = new JobsFixture();
   const client = fixture.connect("etl");

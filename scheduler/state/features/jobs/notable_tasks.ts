@@ -58,26 +58,34 @@ export function addFailure(
   return true;
 }
 
-/** What tells failures apart, from coarse to fine: function, class, message without numbers, and message. */
-type Kind = readonly [string, string, string, string];
+/** Number of words of an error, beginning with its class, that are compared one by one. */
+const WORDS = 10;
+
+/**
+ * What tells failures apart, from coarse to fine: the function, each of the error's first words without
+ * their digits, and its whole first line. So messages that differ only in a name or number are of one kind.
+ */
+type Kind = readonly string[];
 
 const kinds = new WeakMap<JobFailure, Kind>();
 
 function kindOf(failure: JobFailure): Kind {
   return kinds.getOrInsertComputed(failure, () => {
     const [headline = ""] = (failure.error ?? "").split("\n", 1);
-    return [failure.function, headline.replace(/:.*/, ""), headline.replace(/\d+/g, ""), headline];
+    const words = headline.replace(/\d+/g, "").split(" ", WORDS);
+    return [failure.function, ...words, ...Array(WORDS - words.length).fill(""), headline];
   });
 }
 
 /** Narrows failures down to their largest group at each level of {@linkcode Kind}. Ties go to the newest. */
-function newestOfMostCommon(failures: readonly JobFailure[]): JobFailure | undefined {
-  let group: readonly JobFailure[] = failures.toReversed();
-  for (const level of [0, 1, 2, 3] as const) {
-    group = Map.groupBy(group, (one) => kindOf(one)[level]).values()
+function newestOfMostCommon(failures: readonly JobFailure[]): JobFailure | undefined { // hot: per failure
+  let group = failures.map((failure) => ({ failure, kind: kindOf(failure) })).reverse();
+  for (let level = 0; level < WORDS + 2; level++) {
+    if (group.every(({ kind }) => kind[level] === group[0]?.kind[level])) continue;
+    group = Map.groupBy(group, ({ kind }) => kind[level]).values()
       .reduce((largest, other) => other.length > largest.length ? other : largest);
   }
-  return group[0];
+  return group[0]?.failure;
 }
 
 /** Replaces the error text of each listed failure. Returns whether any has changed. */
