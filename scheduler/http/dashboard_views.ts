@@ -53,6 +53,8 @@ const GRAPH_MS = 1500;
 const LINES = 500;
 /** Maximum number of rows on a page of a list. */
 const ROWS_MAX = 100;
+/** The states for which the view Tasks searches. The last three are kinds of `pending`. */
+const TASK_STATES = "pending running done failed skipped cancelled waiting no-worker queued".split(" ");
 
 const PROFILE_TASKS = SCHEDULER_OPERATIONS.profile_tasks;
 
@@ -99,11 +101,7 @@ export function viewRoutes(scheduler: ViewSource): Routes {
     }),
     "/dashboard/job.json": asJson((asked) => jobPage(scheduler, asked).catch(nullIfUnknown)),
     "/dashboard/output.json": asJson((asked) => outputPage(scheduler, asked).catch(nullIfUnknown)),
-    "/dashboard/tasks.json": ask((asked) => ({
-      op: "task_list",
-      search: searchOf(asked),
-      caller: errorReader(asked),
-    })),
+    "/dashboard/tasks.json": asJson((asked) => taskList(scheduler, asked)),
     "/dashboard/task.json": ask(({ get }) => ({ op: "task_page", key: get("key") as Key })),
     "/dashboard/error.json": ask((asked) => {
       return { op: "task_error", key: asked.get("key") as Key, caller: callerOf(asked) };
@@ -133,6 +131,14 @@ function asJson(answer: (asked: Asked) => unknown): Answer {
 function rangeOf({ get }: Asked): { offset: number; limit: number } {
   const count = (name: string) => /^\d{1,12}$/.test(get(name)) ? Number(get(name)) : undefined;
   return { offset: count("offset") ?? 0, limit: Math.min(count("limit") ?? ROWS_MAX, ROWS_MAX) };
+}
+
+function taskList(scheduler: ViewSource, asked: Asked): Promise<unknown> | Response {
+  const search = searchOf(asked);
+  if (search.state !== "" && !TASK_STATES.includes(search.state)) {
+    return text(400, `"${search.state}" is not a state of tasks. Use one of: ${TASK_STATES.join(", ")}`);
+  }
+  return scheduler.request({ op: "task_list", search, caller: errorReader(asked) }, asked.signal);
 }
 
 function searchOf(asked: Asked): TaskSearch {
@@ -181,16 +187,11 @@ async function outputPage(
   }
   return {
     lines: lines.map((line) => {
-      return { ...line, text: asInTerminal(line.text), source: line.key === null ? "" : keyText(line.key) };
+      const source = line.key === null ? "" : keyText(line.key);
+      return { ...line, text: stripVTControlCharacters(line.text), source };
     }),
     total: part.next,
   };
-}
-
-/** Removes escape sequences. Of a line that `\r` rewrites, such as a progress bar, keeps the last version. */
-function asInTerminal(output: string): string {
-  const lines = stripVTControlCharacters(output).split("\n");
-  return lines.map((line) => line.split("\r").findLast((version) => version.trim() !== "") ?? "").join("\n");
 }
 
 /** Samples the workers of a job, the thread of a task, or else all workers. */

@@ -1,11 +1,17 @@
-/** Reads the logs of workers for the dashboard. A log that was shown stays available when its worker dies. */
+/**
+ * Reads the logs of workers for the dashboard. Of a dead worker, there are the scheduler's lines about it,
+ * and those of its own that were shown.
+ */
 
 import { messageOf } from "../../internal/errors.ts";
 import type { LogPage } from "../../protocol/messages/monitoring/dashboard_data.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
+import { schedulerLog } from "./scheduler_log.ts";
 
 /** Maximum number of workers whose lines are kept. */
 const KEPT_MAX = 20;
+/** Number of the scheduler's latest lines that are searched for a worker's address. */
+const SEARCHED_MAX = 10_000;
 
 /** Asks a worker for its latest lines. Resolves to undefined if there is no such worker. */
 type RequestLines = (worker: Address, signal: AbortSignal) => Promise<unknown>;
@@ -20,7 +26,7 @@ export class WorkerLogs {
     this.#request = request;
   }
 
-  /** Returns a worker's latest lines. If it sends none, returns those that it sent last, and the reason. */
+  /** Returns a worker's latest lines. If it sends none, returns what is known of it, and the reason. */
   async read(worker: Address, signal: AbortSignal): Promise<LogPage> {
     let problem = "The worker is not in the cluster";
     try {
@@ -30,9 +36,13 @@ export class WorkerLogs {
       problem = `The worker did not send its log: ${messageOf(error)}`;
     }
     const kept = this.#kept.get(worker);
-    if (kept === undefined) return { lines: [], remark: `${problem}. Its log is only on its own stderr` };
-    const remark = `${problem}. These are the lines that it sent last; later ones are only on its own stderr`;
-    return { lines: this.#keep(worker, kept), remark };
+    const mention = new RegExp(`${RegExp.escape(worker)}(?!\\d)`);
+    const about = schedulerLog(SEARCHED_MAX).filter(([, line]) => mention.test(line));
+    const own = kept === undefined
+      ? ". Its own log is only on its stderr"
+      : ", and then the lines that it sent last. Later ones are only on its stderr";
+    const remark = `${problem}. Here is what the scheduler logged about it${own}`;
+    return { lines: kept === undefined ? about : about.concat(this.#keep(worker, kept)), remark };
   }
 
   #keep(worker: Address, lines: LogPage["lines"]): LogPage["lines"] {

@@ -8,6 +8,7 @@ import { decodeToken } from "../../security/join/token.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { startDecoy } from "../support/network/relayed.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
+import { TestCa } from "../support/pki/pki.ts";
 import {
   browser,
   column,
@@ -107,6 +108,10 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
       await page.locator("#tasks-view select").selectOption(state);
       await shows(page, column("List of tasks", 1), [...keys]);
     }
+    await page.goto(`${url}#tasks?state=erred`);
+    await shows(page, "#tasks-view .content", [/"erred" is not a state of tasks.* failed/]);
+    await page.locator("#tasks-view select").selectOption("failed");
+    await shows(page, column("List of tasks", 1), ["b"]);
     await openTab(page, "Jobs");
     await shows(page, column("List of jobs", 3), ["1 of 5 done, 1 failed, 1 skipped"]);
     witness.release();
@@ -121,9 +126,10 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
       client.with({ pure: false }).submit((all: string[]) => all.forEach((line) => console.log(line)), lines)
         .result();
     const numbered = (from: number) => Array.from({ length: 40 }, (_, i) => `line ${from + i}`);
-    await print(["\x1b[1;31mred\x1b[0m", "10 %\r50 %\r\x1b[K100 %\r\nnext\r"]);
+    const bar = `${"10 %\r".repeat(1000)}\x1b[K100 %\r\x1b[K\r\nnext\r`; // longer than a line that is kept
+    await print(["\x1b[1;31mred\x1b[0m", bar, "spinning\x1b[2K\x1b[1Gdone"]);
     await page.goto(`${url}#job/printing`);
-    await shows(page, ".output code", ["red", "100 %\nnext"]);
+    await shows(page, ".output code", ["red", "100 %\nnext", "done"]);
     await print(numbered(0));
     const line = page.locator(".output").getByText("line 3", { exact: true });
     await shows(page, ".output p:last-child code", ["line 39"]);
@@ -133,12 +139,17 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
       Number((await line.boundingBox())?.y) - Number((await page.locator(".output").boundingBox())?.y);
     const place = await placeInBox();
     await print(numbered(40));
-    await assertRejects(() => client.submit(() => Promise.reject(new Error("Adds a panel"))).result());
-    await page.getByRole("heading", { name: "Failures" }).waitFor({ timeout: PATIENCE });
+    const failing = client.submit(() => Promise.reject(new Error("Adds a \x1b[31mpanel\x1b[39m")));
+    await assertRejects(() => failing.result());
+    await shows(page, "#job-view pre", [/^Error: Adds a panel$/m]);
     await page.getByText("Paused before 40 newer lines").waitFor({ timeout: PATIENCE });
     assertEquals(await placeInBox(), place);
     await page.locator(".output").evaluate((box) => box.scrollTo(0, 0));
     await shows(page, ".output p:last-child code", ["line 79"]);
+    await page.goto(`${url}#task/${failing.key}`);
+    await page.locator("#task-view pre", { hasText: "Error: Adds a panel" }).waitFor({ timeout: PATIENCE });
+    await page.goto(`${url}#tasks?text=${failing.key}`);
+    await shows(page, column("List of tasks", 5), ["Error: Adds a panel"]);
     await client.close();
   });
 
@@ -208,6 +219,29 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
     });
     await busy.cancel();
   });
-  // The browser logs the refusals of profiles.
+  // The browser logs the refusals of profiles, and of the unknown state.
   assertEquals(problems.filter((text) => !text.includes("status of 400")), []);
+});
+
+Deno.test("The dashboard says that tasks can't run because of an expired certificate", async () => {
+  await using stack = new AsyncDisposableStack();
+  const ca = await TestCa.make();
+  const security = await ca.security();
+  const { scheduler, url } = stack.use(await startScheduler(security));
+  const worker = stack.use(await Worker.start(scheduler.address, { nthreads: 1, security }));
+  const client = stack.adopt(
+    await Client.connect(scheduler.address, { security, name: "late" }),
+    (client) => client.close({ cancel: true }),
+  );
+  const { cert, key } = await ca.issue("worker", { validTo: new Date(Date.now() + 2000) });
+  await worker.reloadSecurity({ ...security, tlsWorkerCert: cert, tlsWorkerKey: key });
+  const { page } = await browser.open(`${url}#workers`, pairOf(security));
+  await shows(page, column("List of workers", 2), ["paused"]);
+
+  const banner = page.locator("#warnings li", {
+    hasText: /^1 task can't run: the certificates of its workers have expired\. Job: late$/,
+  }).getByRole("link", { name: "late" }).waitFor({ timeout: PATIENCE }).then(() => "shown");
+  // Such a task fails after some seconds, which a busy browser may miss.
+  const attempt = () => client.with({ pure: false }).submit(() => 1).exception().catch(() => {});
+  while (await Promise.race([banner, attempt()]) !== "shown");
 });

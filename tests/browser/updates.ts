@@ -54,7 +54,7 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
     await log.getByText("Registered to:").waitFor({ timeout: PATIENCE });
     cluster.workers[0]?.kill("SIGKILL");
     await shows(page, column("List of tasks", 4), [""]);
-    await shows(log, "#log-view .note", [/^The worker is not in the cluster\. These are the lines/]);
+    await shows(log, "#log-view .note", [/^The worker is not in the cluster\. .* lines that it sent last/]);
     await log.reload();
     await log.getByText("Registered to:").waitFor({ timeout: PATIENCE });
     await shows(log, "#log-view option:checked", ["w0 (left)"]);
@@ -70,6 +70,9 @@ Deno.test("The dashboard follows processes that are killed, frozen and restarted
       /^left: it was/,
       /^died: its connection broke/,
     ]);
+    await page.getByRole("link", { name: "w1", exact: true }).click(); // whose log was never shown
+    await page.getByText(/Remove worker .* name: w1 \(it was/).waitFor({ timeout: PATIENCE });
+    assertEquals(await page.getByText("name: w0").count(), 0);
     client.submit(() => 2);
     await shows(page, "#warnings li", [/^1 task can't run: there is no worker\. Job/, /^w0 died/]);
     // The scheduler's stderr has all warnings, from whichever logger.

@@ -53,6 +53,7 @@ Deno.test("dask job submit", async (t) => {
       import process from "node:process";
       const { main, url } = import.meta;
       console.log(JSON.stringify([main, url, Deno.mainModule, Deno.args, process.argv.slice(2), Deno.cwd()]));
+      for (let i = 0; i < 1000; i++) process.stdout.write(\`progress \${i}\\r\`); // the next line replaces it
       console.log(await new Response(Deno.stdin.readable).text() === "");
       setTimeout(fail, 1);`,
       ...["--", "--day", "a b", "--"],

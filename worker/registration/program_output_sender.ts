@@ -5,15 +5,13 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { shortened } from "../../internal/shortened.ts";
 import type { JobId, JobLine } from "../../protocol/messages/monitoring/jobs.ts";
 import {
-  LINE_CHARACTERS_MAX,
+  keptText,
   lineSize,
   OUTPUT_SIZE_MAX,
   type OutputLine,
   type ProgramOutput,
-  sendableText,
 } from "../../protocol/messages/streams/job_output.ts";
 
 /** Milliseconds for which lines are collected. With the bounds on the kept lines, this limits the traffic. */
@@ -41,7 +39,7 @@ export class ProgramOutputSender {
 
   /** Adds a line, without its line break. */
   write(stream: JobLine["stream"], given: string): void {
-    const text = shortened(sendableText(given), LINE_CHARACTERS_MAX);
+    const text = keptText(given);
     const level = stream === "stdout" ? "info" : "error";
     const line = { time: this.#clock.time(), key: null, attempt: 1, level, text } as const;
     this.#kept.push(line);

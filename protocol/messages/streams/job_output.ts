@@ -2,6 +2,7 @@
  * Not in Dask: the messages in which a worker sends a job's console output, and the bounds on that output.
  */
 
+import { shortened } from "../../../internal/shortened.ts";
 import { MARK } from "../../msgpack/canonical_keys.ts";
 import type { JobId } from "../monitoring/jobs.ts";
 import {
@@ -21,7 +22,7 @@ import type { ProgramId } from "../types/programs.ts";
 /** Maximum sum of {@linkcode lineSize} over the lines that are kept of one job. */
 export const OUTPUT_SIZE_MAX = 1_000_000;
 /** Maximum number of characters that are kept of one line. */
-export const LINE_CHARACTERS_MAX = 4000;
+const LINE_CHARACTERS_MAX = 4000;
 /** Size of a short line, whose other fields take more memory than its text. */
 const LINE_SIZE_MIN = 100;
 
@@ -36,6 +37,24 @@ export function lineSize({ key, text }: Pick<OutputLine, "key" | "text">): numbe
  */
 export function sendableText(text: string): string {
   return (text.startsWith(MARK) ? `\ufffd${text.slice(1)}` : text).toWellFormed();
+}
+
+/** Moves a terminal's cursor to the start of its line. */
+// deno-lint-ignore no-control-regex
+const RETURN = /\r|\x1b\[[01]?G/;
+/** White space, and sequences that set a colour, move the cursor or erase. */
+// deno-lint-ignore no-control-regex
+const BLANKS = /\s+|\x1b\[[\d;?]*[A-Za-z]/g;
+
+/**
+ * Returns what a job's record keeps of some output. Of a line that is rewritten, such as a progress bar, that
+ * is the last version. The text is cut only then, since the end of such a line is what matters.
+ */
+export function keptText(output: string): string {
+  const lastVersion = (line: string) =>
+    line.split(RETURN).findLast((version) => version.replaceAll(BLANKS, "") !== "") ?? "";
+  const text = RETURN.test(output) ? output.split("\n").map(lastVersion).join("\n") : output;
+  return sendableText(shortened(text, LINE_CHARACTERS_MAX));
 }
 
 /** Log level of console output. */

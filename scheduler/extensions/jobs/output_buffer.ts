@@ -1,11 +1,10 @@
 /** The last lines of one job's output, in pages that are stored and dropped as a whole. */
 
-import { shortened } from "../../../internal/shortened.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { JobLine, JobOutput } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { GetJobOutput } from "../../../protocol/messages/requests/jobs.ts";
 import {
-  LINE_CHARACTERS_MAX,
+  keptText,
   lineSize,
   OUTPUT_SIZE_MAX,
   type OutputLine,
@@ -83,7 +82,7 @@ export class OutputBuffer {
       time,
       key,
       stream,
-      text: shortened(text, LINE_CHARACTERS_MAX),
+      text: keptText(text),
     } as const;
     const last = this.#pages.at(-1);
     const page = last !== undefined && last.size < PAGE_SIZE

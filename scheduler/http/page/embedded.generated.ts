@@ -906,7 +906,16 @@ import { profileButton } from "./profile.js";
 import { doneText, failuresLink, progressBar, setbacks, stepTable, totalOf } from "./progress.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
-import { colourOf, counted, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
+import {
+  colourOf,
+  counted,
+  createElement,
+  dateTime,
+  number,
+  seconds,
+  withoutColours,
+  workerLabel,
+} from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").JobPage} JobPage */
@@ -1038,7 +1047,7 @@ function failureEntry({ key, text, index, function: name, worker, time, error })
     createElement("p", {}, taskLink(key, text), " ", createElement("small", {}, where)),
     error === null
       ? note("Only the job's owner and administrators may read its errors.")
-      : createElement("pre", {}, error),
+      : createElement("pre", {}, withoutColours(error)),
   );
 }
 `;
@@ -2093,6 +2102,9 @@ button {
   cursor: progress;
 }
 
+#profile-view p {
+  overflow-wrap: anywhere;
+}
 #flame-graph svg {
   display: block;
 }
@@ -3153,7 +3165,7 @@ import { profileButton } from "./profile.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
 import { sinceStart } from "./scheduler_start.js";
-import { bytes, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
+import { bytes, createElement, dateTime, number, seconds, withoutColours, workerLabel } from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskPage} TaskPage */
@@ -3242,7 +3254,7 @@ function summary(
 
 /** @param {string} text */
 function pre(text) {
-  return createElement("pre", {}, text);
+  return createElement("pre", {}, withoutColours(text));
 }
 
 /**
@@ -3547,7 +3559,7 @@ export const TASKS_JS: string = `/** The view Tasks: searches the tasks that the
 
 import { required } from "./requests.js";
 import { changed, target } from "./route.js";
-import { bytes, createElement } from "./tools.js";
+import { bytes, createElement, withoutColours } from "./tools.js";
 import { link, note, pageQuery, pager, stateMark, table, taskLink } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
@@ -3592,7 +3604,9 @@ export const tasksView = {
         task.status === "pending" && createElement("small", {}, \` \${PENDING[task.state]}\`),
       ],
       task.worker,
-      task.error === "" ? task.nbytes >= 0 && bytes(task.nbytes) : createElement("code", {}, task.error),
+      task.error === ""
+        ? task.nbytes >= 0 && bytes(task.nbytes)
+        : createElement("code", {}, withoutColours(task.error)),
     ]);
     return [
       ...filters,
@@ -3638,6 +3652,16 @@ function setAttribute(element, name, value) {
   // The content security policy forbids the attribute \`style\`, but not the property.
   if (name === "style") element.style.cssText = value;
   else element.setAttribute(name, value);
+}
+
+/**
+ * Removes a terminal's colour codes, which the messages of assertions and compilers often have.
+ *
+ * @param {string} text
+ */
+export function withoutColours(text) {
+  // deno-lint-ignore no-control-regex
+  return text.replaceAll(/\\x1b\\[[\\d;:]*m/g, "");
 }
 
 /** @param {readonly Child[]} children */

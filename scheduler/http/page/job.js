@@ -6,7 +6,16 @@ import { profileButton } from "./profile.js";
 import { doneText, failuresLink, progressBar, setbacks, stepTable, totalOf } from "./progress.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
-import { colourOf, counted, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
+import {
+  colourOf,
+  counted,
+  createElement,
+  dateTime,
+  number,
+  seconds,
+  withoutColours,
+  workerLabel,
+} from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").JobPage} JobPage */
@@ -138,6 +147,6 @@ function failureEntry({ key, text, index, function: name, worker, time, error })
     createElement("p", {}, taskLink(key, text), " ", createElement("small", {}, where)),
     error === null
       ? note("Only the job's owner and administrators may read its errors.")
-      : createElement("pre", {}, error),
+      : createElement("pre", {}, withoutColours(error)),
   );
 }

@@ -4,7 +4,7 @@ import { profileButton } from "./profile.js";
 import { required } from "./requests.js";
 import { href, target } from "./route.js";
 import { sinceStart } from "./scheduler_start.js";
-import { bytes, createElement, dateTime, number, seconds, workerLabel } from "./tools.js";
+import { bytes, createElement, dateTime, number, seconds, withoutColours, workerLabel } from "./tools.js";
 import { facts, jobLink, link, note, panel, stateMark, table, taskLink, withCommas } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskPage} TaskPage */
@@ -93,7 +93,7 @@ function summary(
 
 /** @param {string} text */
 function pre(text) {
-  return createElement("pre", {}, text);
+  return createElement("pre", {}, withoutColours(text));
 }
 
 /**

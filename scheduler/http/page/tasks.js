@@ -2,7 +2,7 @@
 
 import { required } from "./requests.js";
 import { changed, target } from "./route.js";
-import { bytes, createElement } from "./tools.js";
+import { bytes, createElement, withoutColours } from "./tools.js";
 import { link, note, pageQuery, pager, stateMark, table, taskLink } from "./widgets.js";
 
 /** @typedef {import("../../../protocol/messages/monitoring/dashboard_data.ts").TaskList} TaskList */
@@ -47,7 +47,9 @@ export const tasksView = {
         task.status === "pending" && createElement("small", {}, ` ${PENDING[task.state]}`),
       ],
       task.worker,
-      task.error === "" ? task.nbytes >= 0 && bytes(task.nbytes) : createElement("code", {}, task.error),
+      task.error === ""
+        ? task.nbytes >= 0 && bytes(task.nbytes)
+        : createElement("code", {}, withoutColours(task.error)),
     ]);
     return [
       ...filters,

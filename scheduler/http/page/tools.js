@@ -31,6 +31,16 @@ function setAttribute(element, name, value) {
   else element.setAttribute(name, value);
 }
 
+/**
+ * Removes a terminal's colour codes, which the messages of assertions and compilers often have.
+ *
+ * @param {string} text
+ */
+export function withoutColours(text) {
+  // deno-lint-ignore no-control-regex
+  return text.replaceAll(/\x1b\[[\d;:]*m/g, "");
+}
+
 /** @param {readonly Child[]} children */
 function nodesOf(children) {
   return children.flatMap((child) => !child ? [] : typeof child === "string" ? new Text(child) : child);
