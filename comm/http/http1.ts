@@ -177,7 +177,9 @@ export async function serveHttp(
         clearTimeout(timer);
         reader.watch(() => ended.abort());
         response = await answer(request, ended.signal);
-        isOpen = request.headers.get("connection")?.toLowerCase() !== "close";
+        isOpen = [request, response].every(({ headers }) =>
+          headers.get("connection")?.toLowerCase() !== "close"
+        );
       } catch (error) {
         if (!(error instanceof BadRequest)) throw error;
         response = new Response(`${error.message}\n`, { status: error.status });
@@ -240,7 +242,7 @@ async function writeResponse(
   const isStream = headers.get("content-type")?.startsWith("text/event-stream") === true;
   const content = isStream || body === null ? undefined : new Uint8Array(await response.arrayBuffer());
   const lines = [`HTTP/1.1 ${status} ${REASONS[status] ?? "Answer"}`];
-  for (const [name, value] of headers) lines.push(`${name}: ${value}`);
+  for (const [name, value] of headers) if (name !== "connection") lines.push(`${name}: ${value}`);
   // Without keep-alive, no chunked encoding is needed: closing the connection marks the end of the body.
   const isChunked = isStream && isOpen;
   if (isChunked) lines.push("transfer-encoding: chunked");

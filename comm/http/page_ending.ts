@@ -42,7 +42,7 @@ export class PageEnding {
    */
   readonly route: Route = {
     operation: SCHEDULER_OPERATIONS.dashboard,
-    answer: ({ query }, signal) => {
+    answer: async ({ query }, signal) => {
       const [loaded, written] = [Promise.withResolvers<FinalState>(), Promise.withResolvers<void>()];
       const send = async () => {
         loaded.resolve({ ...await finalState(this.#get, query.getAll("keep")), isProgram: this.#isProgram });
@@ -51,7 +51,7 @@ export class PageEnding {
       };
       this.#streams.add(send);
       signal.addEventListener("abort", () => this.#streams.delete(send), { once: true });
-      return eventStream("", async (position) => {
+      const response = await eventStream("", async (position) => {
         if (position === "") return { events: ": waiting\n\n", position: "waiting" };
         if (position === "sent") {
           written.resolve(); // the next batch is asked for only when the last one is written
@@ -60,6 +60,9 @@ export class PageEnding {
         const state = await orAborted(loaded.promise, signal);
         return { events: `event: ending\ndata: ${JSON.stringify(state)}\n\n`, position: "sent" };
       });
+      // Closing the connection then completes the response. A browser drops unread parts of a broken one.
+      response.headers.set("connection", "close");
+      return response;
     },
   };
 

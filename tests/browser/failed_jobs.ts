@@ -1,6 +1,6 @@
 /** What the dashboard still knows about a job after its program has ended. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { Client, wait, Worker } from "../../mod.ts";
 import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -19,8 +19,11 @@ Deno.test("The last page of a program has its errors, although no request is ans
 
   const resize = () => Promise.reject(new TypeError("Not a photo"));
   await client.submit(resize).exception();
+  const stream = await fetch(link.replace(/status$/, "ending"));
   await client.close();
   ended.resolve();
+  // The response must be complete: a busy browser drops what it has not read of a broken one.
+  assertMatch(await stream.text(), /^event: ending$[^]*Not a photo/m);
   await shows(page, "#status", ["Program ended"]);
   await page.locator("#progress li").getByRole("link", { name: "1 failed" }).click();
   await shows(page, "#failures-view pre", [/^TypeError: Not a photo/]);
