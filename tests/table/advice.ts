@@ -53,6 +53,25 @@ Deno.test("A Table's errors advise what it has", async (t) => {
     assertNotMatch(await refusalOf(readNdjson(client, path, { columns: { v: "day" } })), /dateFormat/);
   });
 
+  await t.step("for a column that `as` can't convert", async () => {
+    const path = folder.file(
+      "films.ndjson",
+      '{"title": "A \\"B\\"", "year": "1979", "tags": ["a", 1]}\n{"title": 1776, "year": 1972, "tags": []}\n',
+    );
+    const films = readNdjson(client, path);
+    const cases = [["title", "string", ['A "B"', "1776"]], ["year", "number", [1979, 1972]]] as const;
+    for (const [name, type, values] of cases) {
+      const [, advised] = (await refusalOf(films.as({ [name]: type }))).split("withColumns, as in ");
+      const rows = await films.select({ x: `${advised}` }).as({ x: type }).toArray();
+      assertEquals(new Set(rows.map(({ x }) => x)), new Set<unknown>(values));
+    }
+    // An item of a list has no name that an expression could use.
+    assertMatch(
+      await refusalOf(films.as({ tags: "string[]" })),
+      /"tags\[\]" has the type JSON.*withColumns$/,
+    );
+  });
+
   await t.step("for a JSON array", async () => {
     const [path, columns] = [folder.file("a.json", '[{"n": 1}]'), { n: "int32" } as const];
     assertMatch(await refusalOf(readNdjson(client, path, { columns })), /a Bag's readJson/);

@@ -69,11 +69,12 @@ function converted(
   const [where, source] = [`the column ${quoted(path.join(""))}`, type.alias ?? `${type}`];
   const id = type.alias ?? duckdb.DuckDBTypeId[type.typeId] ?? "";
   if (id !== "SQLNULL" && !SOURCES[wanted.kind].test(id)) {
+    // A cast of JSON to text would keep the quotes and escapes of its strings.
+    const cast = id === "JSON" && wanted.kind === "string" ? " ->> '$'" : `::${sqlTypeOf(wanted)}`;
+    const example = path.length === 1 ? `, as in ${identifier(path.join(""))}${cast}` : "";
     throw new Refusal(
-      `${where} has the type ${source}, not ${
-        quoted(declaredName(wanted))
-      }. Declare another type, or cast it ` +
-        `with withColumns, as in ${identifier(path.join(""))}::${sqlTypeOf(wanted)}`,
+      `${where} has the type ${source}, not ${quoted(declaredName(wanted))}. ` +
+        `Declare another type, or convert it with withColumns${example}`,
     );
   }
   const fail = (...parts: readonly string[]) =>
