@@ -3,10 +3,11 @@
 import { DistributedError } from "../internal/errors.ts";
 import { sum } from "../internal/sum.ts";
 import type { Storage } from "../storage/storage.ts";
+import { ColumnSamples } from "./common/column_sample.ts";
 import { mapConcurrently } from "./common/concurrency.ts";
 import type { SkippedRow, Split } from "./common/format.ts";
 import { BadFileError, type Reader } from "./common/reader.ts";
-import { type Shape, union } from "./common/shapes.ts";
+import type { Shape } from "./common/shapes.ts";
 import { isSeekable, type TextLayout } from "./common/text_file.ts";
 import { inCsv } from "./csv/csv_shapes.ts";
 
@@ -18,27 +19,30 @@ const FILE_BYTES_MIN = 16 * KIB;
 /** A large file is read in up to this many places, if each gets this many bytes. */
 const PLACES = { count: 8, bytes: 64 * KIB };
 
-type Shapes = Map<string, Shape>;
-
-/** Returns the splits of a source, each with the same `inferred` columns. */
+/**
+ * Returns the splits of a source, each with the same `inferred` columns.
+ *
+ * @param check Is called for each batch of the sample. It throws to stop.
+ */
 export async function withInferredTypes(
   storage: Storage,
   reader: Reader,
   splits: readonly Split[],
+  check: () => void,
 ): Promise<Split[]> {
   const [first] = splits;
   if (first === undefined) return [];
-  const shapes: Shapes = new Map();
-  const parts = await mapConcurrently(samplesOf(reader, splits), (one) => shapesIn(storage, reader, one));
-  for (const [name, shape] of parts.flatMap((part) => [...part.shapes])) {
-    shapes.set(name, union(shapes.get(name) ?? "null", shape));
-  }
+  const samples = new ColumnSamples();
+  const parts = await mapConcurrently(samplesOf(reader, splits), (one) => read(storage, reader, one, check));
+  for (const [name, sample] of parts.flatMap((part) => [...part.samples])) samples.of(name).merge(sample);
   const skipped = parts[0]?.skipped;
-  if (shapes.size === 0 && skipped !== undefined) {
+  if (samples.size === 0 && skipped !== undefined) {
     throw new DistributedError("BAD_FILE", `No row of a sample shows columns. ${await skipped.describe()}`);
   }
   const inferred = new Map<string, Shape | undefined>();
-  for (const [name, shape] of shapes) inferred.set(name, first.format === "csv" ? inCsv(shape) : shape);
+  for (const [name, sample] of samples) {
+    inferred.set(name, first.format === "csv" ? inCsv(sample.shape()) : sample.shape());
+  }
   for (const name of Object.keys(first.options.types ?? {})) inferred.set(name, undefined);
   return splits.map((split) => ({ ...split, inferred }));
 }
@@ -88,24 +92,27 @@ function spread(last: number, count: number): number[] {
   return Array.from({ length }, (_, i) => Math.round(i * last / Math.max(length - 1, 1)));
 }
 
-/** Returns the shape of each column in a part of the sample, and the first bad row. */
-async function shapesIn(
+/** Returns the columns of a part of the sample, and the first bad row. */
+async function read(
   storage: Storage,
   reader: Reader,
   split: Split,
-): Promise<{ shapes: Shapes; skipped: SkippedRow | undefined }> {
-  const shapes: Shapes = new Map(reader.columnsOf?.(split).map(({ name }) => [name, "null"]));
-  const add = reader.shaperOf?.(split, shapes);
+  check: () => void,
+): Promise<{ samples: ColumnSamples; skipped: SkippedRow | undefined }> {
+  const samples = new ColumnSamples();
+  for (const { name } of reader.columnsOf?.(split) ?? []) samples.of(name);
+  const add = reader.samplerOf?.(split, samples);
   // Within a file, the start of a record is a guess. A fault suggests that it was wrong.
   const isGuess = split.start !== (split.layout as TextLayout).dataStart;
   let skipped: SkippedRow | undefined;
   try {
     for await (const rows of reader.read(storage, split, (row) => skipped ??= row)) {
+      check();
       if (isGuess && skipped !== undefined) break;
       add?.(rows as Record<string, unknown>[]);
     }
   } catch (error) {
     if (!(isGuess && error instanceof BadFileError)) throw error;
   }
-  return { shapes, skipped };
+  return { samples, skipped };
 }

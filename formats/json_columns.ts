@@ -3,6 +3,7 @@
 import { BadValue, rowTemplate } from "./common/columns.ts";
 import type { Split } from "./common/format.ts";
 import { isRawJSON, parseExactJson, parseJson, parseWrittenJson } from "./common/json.ts";
+import { misfit, typesOption } from "./common/misfits.ts";
 import {
   type Declared,
   declaredFields,
@@ -11,15 +12,7 @@ import {
   parseParquetType,
 } from "./common/parquet_columns.ts";
 import { type FileColumn, quoted } from "./common/reader.ts";
-import {
-  misfit,
-  numberShape,
-  type Shape,
-  structShape,
-  typeOfShape,
-  typesOption,
-  union,
-} from "./common/shapes.ts";
+import { numberShape, type Shape, structShape, typeOfShape, union } from "./common/shapes.ts";
 import { isTimeKind } from "./common/times.ts";
 import { BadRowError, typeName } from "./common/writer.ts";
 import { timeParser } from "./csv/csv_dates.ts";

@@ -5,7 +5,6 @@ import { displayUrl, type Storage } from "../storage/storage.ts";
 import { BadValue } from "./common/columns.ts";
 import type { SkippedRow, Split } from "./common/format.ts";
 import { BadFileError, type Cut, type PlanRequest, type Reader } from "./common/reader.ts";
-import { union } from "./common/shapes.ts";
 import { blocksOf, refuseWebPage, type Sample, sampleText, type TextLayout } from "./common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "./common/text_split.ts";
 import { jsonColumnsOf, jsonShape, type LineReader, lineReader } from "./json_columns.ts";
@@ -51,10 +50,13 @@ export const ndjsonReader: Reader = {
 
   columnsOf: jsonColumnsOf,
 
-  shaperOf: (_, shapes) => (rows) => {
+  samplerOf: (_, samples) => (rows) => {
     for (const row of rows) {
       for (const name of Object.keys(row)) { // hot: per value
-        shapes.set(name, union(shapes.get(name) ?? "null", jsonShape(row[name])));
+        const [value, shape] = [row[name], jsonShape(row[name])];
+        // A string of digits keeps its quotes, because among numbers it is a stray, and no code.
+        const isBare = typeof value === "string" && !/^[\s\d+-]/.test(value);
+        samples.of(name).add(isBare ? value : JSON.stringify(value), shape);
       }
     }
   },

@@ -29,9 +29,10 @@ const READERS: Record<Source["format"], () => Promise<Reader>> = {
  * Lists a source's files, reads the start or the footer of each, decides their common schema, and divides
  * them into splits, in the order of their rows. The list is empty if all files are.
  *
+ * @param check Is called between files, and while a sample is read. It throws to stop.
  * @throws {Error} If a path matches no file, or a file does not fit the format and options.
  */
-export async function planSplits(source: Source): Promise<Split[]> {
+export async function planSplits(source: Source, check: () => void = () => {}): Promise<Split[]> {
   const { format, options } = source;
   const storage = new Storage(options);
   const reader = await READERS[format]();
@@ -44,6 +45,7 @@ export async function planSplits(source: Source): Promise<Split[]> {
     firstLayout?: unknown,
     file = files[index]?.file as FileInfo,
   ): Promise<Split[]> => {
+    check();
     const { isOwn, isEscaped } = files[index] as SourceFile;
     const folderColumns = [...folderColumnsOf(files[index] as SourceFile, source).keys()];
     for (const name of folderColumns) folderNames.add(name);
@@ -77,7 +79,7 @@ export async function planSplits(source: Source): Promise<Split[]> {
   const splits = [first, ...others].flat();
   let unified = reader.unify?.(splits, [...folderNames]) ?? splits;
   if (options.inferTypes === true) {
-    unified = await (await import("./inference.ts")).withInferredTypes(storage, reader, unified);
+    unified = await (await import("./inference.ts")).withInferredTypes(storage, reader, unified, check);
   }
   if (folderNames.size === 0) return unified;
   const [valuesOf, byUrl] = [folderValues(files, source), new Map(files.map((one) => [one.file.url, one]))];

@@ -27,7 +27,7 @@ import { sum } from "../../internal/sum.ts";
 export async function plan(keepsFiles: boolean, hidden: Hidden): Promise<Planned> {
   const { columnOrderOf, isOversized, packSplits, planSplits } = await import("../../formats/read.ts");
   const source = fromBytes(hidden) as Source;
-  const all = await planSplits(source);
+  const all = await planSplits(source, checkTask);
   const packs = (keepsFiles ? all.map((split) => [split]) : packSplits(source, all))
     .map((own): Pack => ({ ...packOf(own), ...own.some(isOversized) && { isOversized: true } }));
   return { packs, size: all.reduce((sum, { size }) => sum + size, 0), order: await columnOrderOf(all[0]) };
@@ -91,8 +91,11 @@ export async function discardOutput(destination: Destination, _: undefined): Pro
 /** Returns file, line and reason of the first bad row of some splits. */
 export async function describeSkipped(_: undefined, splits: Hidden): Promise<string | undefined> {
   const { readSplit } = await import("../../formats/read.ts");
+  const { narrowed } = await import("../../formats/inference.ts");
   let first: SkippedRow | undefined;
-  for (const split of fromBytes(splits) as Set<Split>) {
+  for (const whole of fromBytes(splits) as Set<Split>) {
+    // An inferred column never makes a row bad. It would fail this task, though the job may not read it.
+    const split = narrowed(whole, []);
     for await (const _ of checked(readSplit(split, (row) => void (first ??= row)))) {
       if (first !== undefined) break;
     }

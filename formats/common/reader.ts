@@ -3,8 +3,8 @@
 import { DistributedError } from "../../internal/errors.ts";
 import { printableLines } from "../../internal/escape_for_display.ts";
 import { displayUrl, type FileInfo, type Storage } from "../../storage/storage.ts";
+import type { ColumnSamples } from "./column_sample.ts";
 import type { SkippedRow, Split } from "./format.ts";
-import type { Shape } from "./shapes.ts";
 
 /** A file to plan. */
 export interface PlanRequest {
@@ -50,8 +50,8 @@ export interface Reader {
   unify?(splits: readonly Split[], folderColumns: readonly string[]): Split[];
   /** Returns the columns of a split's rows, in order. */
   columnsOf?(split: Split): FileColumn[];
-  /** Returns a function that widens `shapes`, by column, to hold some rows of a sample. */
-  shaperOf?(split: Split, shapes: Map<string, Shape>): (rows: readonly Record<string, unknown>[]) => void;
+  /** Returns a function that adds some rows of a sample to `samples`. */
+  samplerOf?(split: Split, samples: ColumnSamples): (rows: readonly Record<string, unknown>[]) => void;
   /**
    * Reads through a split that has an `uncutSize`, and yields its consecutive parts of about `size` bytes.
    */

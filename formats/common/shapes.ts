@@ -1,11 +1,9 @@
 /**
- * The rules by which a Table infers types. Each value has a *shape*, and a column has the union of the shapes
- * in a sample. Readers test later values by the same rules, so that no value is changed to fit.
+ * The rules by which a Table infers types. Each value has a *shape*, and `column_sample.ts` gives a column one
+ * from those in a sample. Readers test all values by the same rules, so that no value is changed to fit.
  */
 
-import { BadValue } from "./columns.ts";
 import type { ParquetType } from "./parquet_columns.ts";
-import { quoted } from "./reader.ts";
 
 /** The column type of each shape without parts. */
 const TYPES = {
@@ -74,6 +72,11 @@ export function structShape(fields: ReadonlyMap<string, Shape>): Shape {
   return fields.size > FIELDS_MAX ? "mixed" : { fields };
 }
 
+/** Whether the values of a shape are compared as text. */
+export function isUntyped(shape: Shape): boolean {
+  return shape === "string" || shape === "mixed";
+}
+
 /** Whether JSON writes the values of a shape as strings. */
 function isText(shape: Shape): boolean {
   return typeof shape === "string" && /^(?:string|day|instant|time)/.test(shape);
@@ -120,29 +123,4 @@ export function typeOfShape(shape: Shape): ParquetType {
     return "json";
   }
   return Object.fromEntries(shape.fields.entries().map(([name, field]) => [name, typeOfShape(field)]));
-}
-
-/**
- * Returns the fault of a value that would have given its column another type, had it been in the sample.
- *
- * @param wider The union of the column's `shape` and that of the value.
- */
-export function misfit(name: string, shape: Shape, wider: Shape): BadValue | undefined { // hot: per value
-  if (wider === shape) return undefined;
-  const [inferred, needed] = [typeOfShape(shape), typeOfShape(wider)];
-  if (JSON.stringify(inferred) === JSON.stringify(needed)) return undefined;
-  const reason = shape === "null"
-    ? "may not be text, and a sample of the files had no value to show the type"
-    : `does not fit the type ${typeof inferred === "string" ? `${nameOf(inferred)} ` : ""}` +
-      "that was inferred from a sample of the files";
-  return new BadValue(`${reason}. Pass ${typesOption(name, needed)}, or raise sampleSize.`, true);
-}
-
-/** Returns the option that gives a column a type, for a message. A nested type is advised as `"json"`. */
-export function typesOption(name: string, type: ParquetType): string {
-  return `{ types: { ${quoted(name)}: "${typeof type === "string" ? nameOf(type) : "json"}" } }`;
-}
-
-function nameOf(type: string): string {
-  return type.replace("?", "");
 }

@@ -8,13 +8,13 @@ import { initParser } from "udsv";
 import { BadValue, parseType, rowTemplate } from "../common/columns.ts";
 import { type CsvColumn, type CsvLayout, csvLayout, QUOTE_ADVICE } from "./csv_layout.ts";
 import { unifyCsv } from "./csv_schema.ts";
-import { fieldShaper, inCsv, inferredConverter } from "./csv_shapes.ts";
+import { fieldShaper, inferredConverter } from "./csv_shapes.ts";
 import { CsvSyntax } from "./csv_syntax.ts";
 import { type Converter, converterOf } from "./csv_values.ts";
 import type { ColumnType, ReadCsvOptions, Split } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { quoted, type Reader } from "../common/reader.ts";
-import { type Shape, typeOfShape, union } from "../common/shapes.ts";
+import { type Shape, typeOfShape } from "../common/shapes.ts";
 import { blocksOf } from "../common/text_file.ts";
 import { type BoundaryFinder, cutText, invalidText, TextSplit } from "../common/text_split.ts";
 
@@ -34,16 +34,16 @@ export const csvReader: Reader = {
   columnsOf: (split) =>
     csvColumnsOf(split).map(({ name, type, index }) => ({ name, type, isInFile: index >= 0 })),
 
-  shaperOf({ layout, options }, shapes) {
+  samplerOf({ layout, options }, samples) {
     const columns = (layout as CsvLayout).columns.filter(({ type }) => type === "string?")
       .map(({ name, numbers }) => ({ name, shapeOf: fieldShaper({ ...options, ...numbers }) }));
     return (rows) => {
       for (const { name, shapeOf } of columns) {
-        let shape = shapes.get(name) ?? "null";
-        for (let i = 0; i < rows.length && shape !== "string"; i++) { // hot: per value
-          shape = inCsv(union(shape, shapeOf(rows[i]?.[name] as string | null ?? "")));
+        const sample = samples.of(name);
+        for (let i = 0; i < rows.length && !sample.isText; i++) { // hot: per value
+          const field = rows[i]?.[name] as string | null ?? "";
+          if (!sample.has(field)) sample.add(field, shapeOf(field));
         }
-        shapes.set(name, shape);
       }
     };
   },

@@ -2,7 +2,9 @@
 
 import { BadValue, TwoReadings } from "../common/columns.ts";
 import type { ColumnType } from "../common/format.ts";
-import { misfit, numberShape, type Shape, typeOfShape, typesOption, union } from "../common/shapes.ts";
+import { quoted } from "../common/reader.ts";
+import { misfit, typesOption } from "../common/misfits.ts";
+import { numberShape, type Shape, typeOfShape, union } from "../common/shapes.ts";
 import { ISO_CLOCK, ISO_DAY, timeParser } from "./csv_dates.ts";
 import { type Converter, converterOf, type FieldOptions, missingTest, numberText } from "./csv_values.ts";
 
@@ -84,8 +86,12 @@ export function inferredConverter(name: string, shape: Shape, options: FieldOpti
   const asText = `read it as text with ${typesOption(name, "string")}.`;
   const isNumeric = shape === "number" || typeof shape === "object";
   return (field) => { // hot: per value
-    const fault = misfit(name, shape, inCsv(union(shape, shapeOf(field))));
-    if (fault !== undefined) return fault;
+    const wider = inCsv(union(shape, shapeOf(field)));
+    const fault = misfit(name, shape, wider);
+    if (fault !== undefined) {
+      const asNull = `If it means that a value is missing, pass { nulls: [${quoted(field.trim())}] }.`;
+      return wider !== "string" ? fault : new BadValue(`${fault.message} ${asNull}`, true);
+    }
     const value = (mayBeIso && /^\s*\d{4}-/.test(field) ? convertIso : convert)(field);
     if (value instanceof BadValue) return new BadValue(`${value.message} Or ${asText}`, true);
     if (value === null || !isNumeric || !mayBeText(field.trim(), options)) return value;

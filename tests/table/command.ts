@@ -192,11 +192,13 @@ Deno.test("dask sql on a given cluster", async (t) => {
     const [good, blank] = [folder.file("good/a.csv", "id\n1\n"), folder.file("blank.csv", "")];
     folder.file("bad/a.csv", "id\n1\n2,3\n");
     const phones = folder.file("phones.csv", "Mobile no\n912 345 678\n");
-    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank, phones })
+    const stray = folder.file("stray.csv", "id,net\n1,9\n2,100\n3,#DIV/0!\n");
+    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank, phones, stray })
       .map(([name, path]) => ({ name, paths: [path], format: "csv" as const, options: {} }));
     const cases: [statement: string, advice: string, output?: string][] = [
       ['from x, "Y 1"', ", pass --option 'Y 1.badRows=skip'."],
       ["from phones", `as text with --types 'phones="Mobile no" string'.`],
+      ["from stray", `pass --option 'stray.nulls=["#DIV/0!"]'.`],
       ["from blank", "Pass --columns"],
       ["describe x", "For the types of a table, select typeof(columns(*)) from it"],
       ["create table t as from x", "To store its rows, add --output PATH"],

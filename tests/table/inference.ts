@@ -1,8 +1,10 @@
 /** The types that a Table infers for CSV and NDJSON: those of DuckDB, unless that would change a value. */
 
-import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { gzipSync } from "node:zlib";
 import * as bag from "../../bag.ts";
+import { tableSourceOf } from "../../formats/options.ts";
+import { planSplits } from "../../formats/read.ts";
 import { query, readCsv, readNdjson, sql, type Table } from "../../table.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder } from "../support/files/files.ts";
@@ -160,13 +162,44 @@ Deno.test("A Table infers types", async (t) => {
     }
   });
 
-  await t.step("but not if the job leaves that column out, or the sample has the value", async () => {
-    const path = file(`id,v,note\n${lines(50_000, (i) => i === 20_000 ? `${i},0.5,late` : `${i},1,`)}`);
-    const small = readCsv(client, path, { sampleSize: 1 });
-    assertEquals(await small.filter("note = 'late'").select("id").toArray(), [{ id: 20_000n }]);
-    assertEquals((await small.schema())["v"], "BIGINT");
-    assertEquals((await readCsv(client, path, { sampleSize: Infinity }).schema())["v"], "DOUBLE");
+  await t.step("and at a stray value among numbers or dates, which would make them text", async () => {
+    for (const stray of ["$5", "5-", "+5", "#DIV/0!", "m2", "Total 2024", "2024-01-31"]) {
+      const path = file(`id,v\n1,9\n2,100\n3,10\n${`4,${stray}\n`.repeat(5)}`);
+      const message = await refusalOf(readCsv(client, path, { badRows: "skip" }));
+      assertStringIncludes(message, `${path}, line 5: "${stray}" in the column "v"`);
+    }
+    const path = file("day,v\n31.01.2024,9\n15.02.2024,100\nTotal,-\n");
+    assertMatch(await refusalOf(readCsv(client, path).select("day")), /line 4: "Total".*badRows: "skip"/);
+    assertMatch(await refusalOf(readCsv(client, path).select("v")), /nulls: \["-"\]/);
+    for (const cure of [{ nulls: ["-"] }, { types: { v: "bigint" }, badRows: "skip" }] as const) {
+      assertEquals(await readCsv(client, path, cure).aggregate([], { v: "max(v)" }).toArray(), [{ v: 100n }]);
+    }
+    for (const stray of ['"n/a"', '"10"']) {
+      const json = readNdjson(client, file(`{"v":9}\n{"v":100}\n{"v":${stray}}\n`));
+      assertMatch(await refusalOf(json), /line 3: .* in the column "v"/);
+    }
   });
+
+  await t.step("but keeps codes and titles as text, though many are digits", async () => {
+    const row = (i: number) => [
+      i % 5 === 0 ? `C${i}` : i,
+      i === 399 ? "00501" : 10_000 + i,
+      i % 4 > 0 ? "1984" : ["Emma", "Ulysses"][i / 4 % 2],
+    ];
+    const table = readCsv(client, file(`invoice,zip,title\n${lines(400, (i) => row(i).join())}`));
+    assertEquals(await table.schema(), { invoice: "VARCHAR", zip: "VARCHAR", title: "VARCHAR" });
+  });
+
+  await t.step(
+    "and does not fail for a column that the job leaves out, or a value in the sample",
+    async () => {
+      const path = file(`id,v,note\n${lines(50_000, (i) => i === 20_000 ? `${i},0.5,late` : `${i},1,`)}`);
+      const small = readCsv(client, path, { sampleSize: 1 });
+      assertEquals(await small.filter("note = 'late'").select("id").toArray(), [{ id: 20_000n }]);
+      assertEquals((await small.schema())["v"], "BIGINT");
+      assertEquals((await readCsv(client, path, { sampleSize: Infinity }).schema())["v"], "DOUBLE");
+    },
+  );
 
   await t.step("from the end of a large file, the last file, and each header", async () => {
     const large = file(`id,v\n${lines(200_000, (i) => i < 199_999 ? `${i},1` : `${i},0.5`)}`);
@@ -267,4 +300,15 @@ Deno.test("A Table infers types", async (t) => {
     assertThrows(() => readCsv(client, path, { types, columns: types }), TypeError, "either");
     assertThrows(() => readCsv(client, path, { types: { zip: "json" as never } }), TypeError, "types");
   });
+});
+
+Deno.test("The sample of a cancelled job is read no further", async () => {
+  using folder = new Folder();
+  const path = folder.file("a.csv", `id,pad\n${lines(20_000, (i) => `${i},${PAD}`)}`);
+  let checks = 0;
+  const check = () => {
+    if (++checks === 3) throw new Error("cancelled");
+  };
+  const source = tableSourceOf("csv", path, { sampleSize: Infinity });
+  await assertRejects(() => planSplits(source, check), Error, "cancelled");
 });

@@ -2,10 +2,14 @@
 
 import type { Input } from "./inputs.ts";
 
-const OPTIONS = "badRows|comment|dateFormat|decimal|delimiter|encoding|escape|quote|shortRows|skipLines";
+const OPTIONS =
+  "badRows|comment|dateFormat|decimal|delimiter|encoding|escape|nulls|quote|shortRows|skipLines";
 
 /** An option of a reader with a value, such as `{ badRows: "skip" }`. */
-const OPTION = new RegExp(String.raw`\{ (${OPTIONS}): (?:"([\w./-]+)"|(\w+)|'(")'|("[^"']+")) \}`, "g");
+const OPTION = new RegExp(
+  String.raw`\{ (${OPTIONS}): (?:"([\w./-]+)"|(\w+)|'(")'|("[^"']+"|\["[^"']+"\])) \}`,
+  "g",
+);
 
 /** The option `types` with one column. Its name is JSON. */
 const TYPES = /\{ types: \{ ("(?:[^"\\]|\\.)*"): "([^"]+)" \} \}/g;
