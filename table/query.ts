@@ -43,7 +43,7 @@ const TABLES = recordOf("an object of Tables, such as { orders: readParquet(clie
 export function query(
   client: Submitter,
   statement: string | Sql,
-  tables: Readonly<Record<string, Table>> = {},
+  tables: Readonly<Record<string, Table<object>>> = {},
 ): Table {
   const submitter = submitterOf("query", client);
   checkArgument("query", "statement", statement, STATEMENT);

@@ -402,8 +402,8 @@ export type FromRows<T, C> = [C] extends [never]
  *
  * @internal
  */
-export type Deriver<R, I extends readonly unknown[], T> = {
+export type Deriver<R, I extends readonly unknown[], T, Args extends unknown[]> = {
   fn(
-    ...values: { -readonly [K in keyof I]: ValueOf<R, I[K]> }
+    ...values: [Args] extends [never] ? { -readonly [K in keyof I]: ValueOf<R, I[K]> } : Args
   ): ParquetValue<T> | (null extends ParquetValue<T> ? undefined : never);
 }["fn"];

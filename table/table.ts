@@ -77,7 +77,7 @@ import type { Derived, JoinKind, Step, Use } from "./tasks/common/contract.ts";
 export type RowIn<T> = T extends AsyncIterable<infer R> ? R : never;
 
 /** A Table whose rows are stored on the workers; see {@linkcode Table.persist}. */
-export interface PersistedTable<out R extends Row = Row> extends Table<R>, Disposable {
+export interface PersistedTable<out R extends object = Row> extends Table<R>, Disposable {
   /** Frees the rows, as `using` does. This Table, and those made from it, can't be run afterwards. */
   release(): void;
 }
@@ -86,12 +86,12 @@ const AS_TABLE: Use = { kind: "table" };
 const AS_OBJECTS: Use = { kind: "javascript" };
 
 /** Creates a Table that no method of another has made. */
-export let newTable: <R extends Row = Row>(
+export let newTable: <R extends object = Row>(
   submitter: Submitter,
   plan: Omit<Plan, "inputs" | "pure"> & Partial<Plan>,
 ) => Table<R>;
 /** Returns how a Table is made. */
-export let planOf: (table: Table) => Plan;
+export let planOf: (table: Table<object>) => Plan;
 
 /**
  * Rows with typed columns, in partitions, which workers process with DuckDB. Make one with `readParquet`,
@@ -103,7 +103,7 @@ export let planOf: (table: Table) => Plan;
  *
  * `R` is the type of its rows. If a source declares all columns, a misspelt name does not compile. A column
  * that an expression computes is `unknown` until {@linkcode Table.as} declares it. Any Table is a plain
- * `Table`.
+ * `Table`, unless `R` is an interface, which TypeScript gives no index signature.
  *
  * ```ts
  * // needs --allow-ffi --allow-write
@@ -116,7 +116,7 @@ export let planOf: (table: Table) => Plan;
  * console.log(await sales.aggregate([], { total: "sum(amount)" }).toArray()); // [ { total: 7 } ]
  * ```
  */
-export class Table<out R extends Row = Row> implements AsyncIterable<R> {
+export class Table<out R extends object = Row> implements AsyncIterable<R> {
   readonly #submitter: Submitter;
   readonly #plan: Plan;
 
@@ -174,13 +174,19 @@ export class Table<out R extends Row = Row> implements AsyncIterable<R> {
    * @param type The type of its results, as in the option `columns` of a Bag's `writeParquet`. A result that
    * does not fit fails the job. With `?`, it may be `null` or `undefined`.
    * @param inputs A name or an expression for each of its arguments. SQL's `NULL` is passed as `null`.
+   * @typeParam Args The types of its arguments. Default: those of the columns, or those that it declares.
    * @throws {FunctionSourceError} If `fn` can't be sent.
    */
-  derive<const T extends ParquetType, const I extends readonly Expression[], N extends string = string>(
+  derive<
+    const T extends ParquetType,
+    Args extends unknown[] = never,
+    const I extends readonly Expression[] = readonly Expression[],
+    N extends string = string,
+  >(
     name: N,
     type: T,
     inputs: I,
-    fn: Deriver<R, I, T>,
+    fn: Deriver<R, I, T, NoInfer<Args>>,
   ): Table<With<R, TableRow<Record<N, T>>>> {
     checkArgument("Table.derive", "fn", fn, FUNCTION);
     const fixed = fixedValue(fn, Table.prototype.derive) as Derived["fn"];
@@ -314,7 +320,7 @@ export class Table<out R extends Row = Row> implements AsyncIterable<R> {
    * @param on With the option `where`, or in a cross join, it may be `[]`.
    */
   join<
-    Right extends Row,
+    Right extends object,
     const On extends JoinKeys,
     How extends JoinKind = "inner",
     Suffix extends string = never,
@@ -336,7 +342,7 @@ export class Table<out R extends Row = Row> implements AsyncIterable<R> {
    * the left value.
    */
   joinAsof<
-    Right extends Row,
+    Right extends object,
     const On extends string | Readonly<Record<string, string>>,
     const By extends JoinKeys = [],
     How extends "left" | "inner" = "left",
@@ -383,25 +389,29 @@ export class Table<out R extends Row = Row> implements AsyncIterable<R> {
   /**
    * Adds the rows of other Tables, as SQL's `UNION ALL BY NAME` does: a column that one lacks is null there.
    */
-  concat<Others extends readonly Table[]>(...others: Others): Table<Combined<R, RowIn<Others[number]>>> {
+  concat<Others extends readonly Table<object>[]>(
+    ...others: Others
+  ): Table<Combined<R, RowIn<Others[number]>>> {
     for (const other of others) checkArgument("Table.concat", "others", other, TABLE);
     return this.#with(operators.concat("concat", [this, ...others].map(planOf)));
   }
 
   /** Like {@linkcode Table.concat}, but keeps one of each set of equal rows. */
-  union<Others extends readonly Table[]>(...others: Others): Table<Combined<R, RowIn<Others[number]>>> {
+  union<Others extends readonly Table<object>[]>(
+    ...others: Others
+  ): Table<Combined<R, RowIn<Others[number]>>> {
     for (const other of others) checkArgument("Table.union", "others", other, TABLE);
     return this.#with(operators.concat("union", [this, ...others].map(planOf)));
   }
 
   /** Keeps the rows that `other` has too. Both need the same columns, in any order. `NULL` equals `NULL`. */
-  intersect<Other extends Row>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
+  intersect<Other extends object>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
     checkArgument("Table.intersect", "other", other, TABLE);
     return this.#with(operators.compared("intersect", this.#plan, other.#plan, options));
   }
 
   /** Keeps the rows that `other` lacks. Both need the same columns, in any order. `NULL` equals `NULL`. */
-  except<Other extends Row>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
+  except<Other extends object>(other: Table<Other>, options: SetOptions = {}): Table<Combined<R, Other>> {
     checkArgument("Table.except", "other", other, TABLE);
     return this.#with(operators.compared("except", this.#plan, other.#plan, options));
   }
@@ -539,7 +549,7 @@ export class Table<out R extends Row = Row> implements AsyncIterable<R> {
     return this.#write("writeNdjson", "ndjson", folder, options);
   }
 
-  #with<T extends Row>(plan: Plan): Table<T> {
+  #with<T extends object>(plan: Plan): Table<T> {
     return new Table(this.#submitter, plan);
   }
 

@@ -41,6 +41,7 @@ function sources(client: Client, options: ReadCsvOptions): void {
   has<{ d: number; t: Date[]; s: { t: bigint } | null }>()(
     readNdjson(client, "a", { columns: { d: "decimal(9,2)", t: "instant(us)[]", s: { t: "time(us)" } } }),
   );
+  has<{ [name: string]: unknown; n: bigint | null }>()(readNdjson(client, "a", { types: { n: "bigint" } }));
   has<{ a: number }>()(fromBag(from(client, [{ a: 1 }]), { a: "int32" }));
   has<{ a: number; b: string | null }>()(fromRows(client, [{ a: 1 }, { a: 2, b: "x" }]));
   has<{ a: string }>()(fromRows(client, [{ a: 1 }], { a: "decimal(9,2)" }));
@@ -94,6 +95,21 @@ async function methods(sales: Sales, users: Users, any: Table): Promise<void> {
   const [row] = await sales.toArray();
   row?.city.toUpperCase();
   (await sales.toBag().toArray())[0]?.city.toUpperCase();
+}
+
+interface Visit {
+  id: bigint;
+  url: string;
+}
+
+function withInterface(client: Client, sales: Sales): void {
+  const visits: Table<Visit> = readCsv(client, "a", { columns: { id: "bigint", url: "string" } });
+  has<Visit>()(visits.filter("true").sort({ id: "asc" }));
+  has<{ id: bigint; url: string }>()(visits.concat(visits).except(visits));
+  has<{ city: string; url: string }>()(sales.join(visits, "id").select("city", "url"));
+  query(client, sql`from ${visits}`, { visits });
+  // @ts-expect-error: no such column
+  visits.select("uri");
 }
 
 /** The compiler gives up on types that are nested 100 deep. */
@@ -174,6 +190,7 @@ async function untyped(client: Client, sales: Sales, users: Users, name: string,
     [name, "id + 1", "net"],
     (a: string, b: bigint, net: number) => net + +a + Number(b),
   );
+  sales.derive<"number", [bigint, string]>("n", "number", ["id + 1", name], (a, b) => Number(a) + b.length);
   const generic = <N extends string>(table: Table, key: N) =>
     table.select(key).sort([[key, "asc"]]).join(table, key).aggregate([key], {});
   const tables: Table[] = [sales, users, generic(sales, "id"), query(client, sql`from ${sales}`, { users })];
@@ -181,6 +198,7 @@ async function untyped(client: Client, sales: Sales, users: Users, name: string,
   let open = readParquet(client, "a").select("a", "b").withColumns({ c: "1" });
   open = open.aggregate(["a"], { n: "count(*)" }).concat(...tables);
   (await open.toArray())[0]?.[name];
+  (await sales.toArray<Row>())[0]?.[name];
   (name ? readCsv : readNdjson)(client, "a", { columns: { a: "string" } }).select("a");
   let closed = sales;
   closed = closed.filter("true").withColumns({ more: "1" });
@@ -195,7 +213,7 @@ async function untyped(client: Client, sales: Sales, users: Users, name: string,
 
 Deno.test("the types of Tables compile", () => {
   assertEquals(
-    [sources, methods, longChain, mistakes, untyped].map((one) => typeof one),
-    Array(5).fill("function"),
+    [sources, methods, withInterface, longChain, mistakes, untyped].map((one) => typeof one),
+    Array(6).fill("function"),
   );
 });
