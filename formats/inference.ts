@@ -9,7 +9,6 @@ import type { SkippedRow, Split } from "./common/format.ts";
 import { BadFileError, type Reader } from "./common/reader.ts";
 import type { Shape } from "./common/shapes.ts";
 import { isSeekable, type TextLayout } from "./common/text_file.ts";
-import { inCsv } from "./csv/csv_shapes.ts";
 
 const KIB = 1024;
 /** The default of the option `sampleSize`. One task reads the sample, while the job waits. */
@@ -40,9 +39,7 @@ export async function withInferredTypes(
     throw new DistributedError("BAD_FILE", `No row of a sample shows columns. ${await skipped.describe()}`);
   }
   const inferred = new Map<string, Shape | undefined>();
-  for (const [name, sample] of samples) {
-    inferred.set(name, first.format === "csv" ? inCsv(sample.shape()) : sample.shape());
-  }
+  for (const [name, sample] of samples) inferred.set(name, sample.shape());
   for (const name of Object.keys(first.options.types ?? {})) inferred.set(name, undefined);
   return splits.map((split) => ({ ...split, inferred }));
 }

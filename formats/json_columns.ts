@@ -23,6 +23,12 @@ import { encoderOf } from "./parquet/parquet_encoders.ts";
 /** Returns a value in the type of its column, or throws a `BadRowError`. */
 type Convert = (value: unknown) => unknown;
 
+interface ConvertMode {
+  readonly isForTable: boolean;
+  /** Whether a string column takes numbers and booleans as their text. With `columns`, it does not. */
+  readonly makesText: boolean;
+}
+
 /** How the lines of a split become rows. */
 export interface LineReader {
   /** Parses a line, or throws a `SyntaxError`. */
@@ -84,7 +90,7 @@ export function lineReader(split: Split): LineReader {
   const fields = declared.map((field) => ({
     ...field,
     convert: field.shape === undefined
-      ? converterOf(field, isForTable)
+      ? converterOf(field, { isForTable, makesText: inferred !== undefined })
       : inferredConverter(field, field.shape),
   }));
   const template = rowTemplate(declared.map(({ name }) => name));
@@ -131,7 +137,7 @@ function unknownProperty(name: string, value: unknown): BadValue {
 
 /** Returns the converter of a column with an inferred type. No value that it refuses may be skipped. */
 function inferredConverter(field: Field<Declared>, shape: Shape): Convert {
-  const [{ name }, convert] = [field, converterOf(field, true)];
+  const [{ name }, convert] = [field, converterOf(field, { isForTable: true, makesText: true })];
   return (value) => { // hot: per value
     const fault = misfit(name, shape, union(shape, jsonShape(value)));
     if (fault !== undefined) {
@@ -155,7 +161,8 @@ function needsDigits(type: Declared, isForTable: boolean): boolean {
 }
 
 /** Values must fit their type as for `writeParquet`. Fields that were not declared are dropped. */
-function converterOf({ name, type }: Field<Declared>, isForTable: boolean): Convert {
+function converterOf({ name, type }: Field<Declared>, mode: ConvertMode): Convert {
+  const { isForTable, makesText } = mode;
   const check = encoderOf(name, type);
   const checked: Convert = (given) => {
     const value = plain(given);
@@ -174,12 +181,12 @@ function converterOf({ name, type }: Field<Declared>, isForTable: boolean): Conv
   }
   switch (type.kind) {
     case "list": {
-      const convert = converterOf({ name: `${name}[]`, type: type.item }, isForTable);
+      const convert = converterOf({ name: `${name}[]`, type: type.item }, mode);
       return (value) => Array.isArray(value) ? value.map(convert) : checked(value);
     }
     case "struct": {
       const fields = type.fields.map((field) =>
-        [field.name, converterOf({ ...field, name: `${name}.${field.name}` }, isForTable)] as const
+        [field.name, converterOf({ ...field, name: `${name}.${field.name}` }, mode)] as const
       );
       return (value) =>
         isObject(value)
@@ -188,6 +195,8 @@ function converterOf({ name, type }: Field<Declared>, isForTable: boolean): Conv
           )
           : checked(value);
     }
+    case "string":
+      return makesText ? (value) => checked(scalarText(value) ?? value) : checked;
     case "decimal":
       return (value) => {
         const units = check(isRawJSON(value) ? value.rawJSON : value) as bigint | null;
@@ -201,6 +210,12 @@ function converterOf({ name, type }: Field<Declared>, isForTable: boolean): Conv
     default:
       return checked;
   }
+}
+
+/** Returns the text of a number or boolean; undefined for other values. */
+function scalarText(value: unknown): string | undefined {
+  if (typeof value === "number" || typeof value === "boolean") return String(value);
+  return isRawJSON(value) ? value.rawJSON : undefined;
 }
 
 /** Returns a number that `parseExactJson` has kept as text as `parseJson` gives it. */

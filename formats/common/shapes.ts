@@ -19,7 +19,7 @@ const TYPES = {
   "instant(ns)": "instant(ns)?",
   "time(us)": "time(us)?",
   "time(ns)": "time(ns)?",
-  /** Values without a common type. In CSV they are strings. */
+  /** Arrays or objects without a common type. Other such values are strings, as in CSV. */
   mixed: "json",
 } as const;
 
@@ -49,9 +49,9 @@ export function union(a: Shape, b: Shape): Shape { // hot: per value
   if (a === "null") return b;
   const ladder = LADDERS.find((shapes) => shapes.includes(a) && shapes.includes(b));
   if (ladder !== undefined) return ladder.indexOf(a) > ladder.indexOf(b) ? a : b;
-  if (isText(a) && isText(b)) return "string";
   const scale = Math.max(scaleOf(a), scaleOf(b));
   if (!Number.isNaN(scale)) return { scale };
+  if (isScalar(a) && isScalar(b)) return "string";
   if (typeof a === "string" || typeof b === "string") return "mixed";
   if ("item" in a && "item" in b) {
     const item = union(a.item, b.item);
@@ -77,9 +77,8 @@ export function isUntyped(shape: Shape): boolean {
   return shape === "string" || shape === "mixed";
 }
 
-/** Whether JSON writes the values of a shape as strings. */
-function isText(shape: Shape): boolean {
-  return typeof shape === "string" && /^(?:string|day|instant|time)/.test(shape);
+function isScalar(shape: Shape): boolean {
+  return typeof shape === "string" ? shape !== "mixed" : "scale" in shape;
 }
 
 /** Returns the scale of a decimal for a shape of numbers, and else `NaN`. */
@@ -92,14 +91,14 @@ function scaleOf(shape: Shape): number {
 export function numberShape(text: string): Shape {
   if (/^-?\d+$/.test(text)) {
     if (Number.isSafeInteger(Number(text))) return "integer";
-    return BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? "bigint" : "mixed";
+    return BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? "bigint" : "string";
   }
   if (isDouble(text)) return "number";
   const [, fraction = "", exponent = 0] = /(?:\.(\d*))?(?:e(.+))?$/i.exec(text) ?? [];
   const scale = Math.max(DECIMAL.scale, fraction.length - Number(exponent));
   return scale <= DECIMAL.precision && Math.abs(Number(text)) < 10 ** (DECIMAL.precision - scale)
     ? { scale }
-    : "mixed";
+    : "string";
 }
 
 /** Whether the nearest double prints with the digits of a number: in its shortest form, or with as many. */

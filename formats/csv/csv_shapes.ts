@@ -40,7 +40,7 @@ export function fieldShaper(options: FieldOptions): (field: string) => Shape {
     if (typeof number === "string") {
       const shape = numberShape(number);
       // The type "bigint" takes no separators of thousands.
-      if (number === text || !/^-?\d+$/.test(number)) return shape === "mixed" ? "string" : shape;
+      if (number === text || !/^-?\d+$/.test(number)) return shape;
       return shape === "integer" ? "number" : "string";
     }
     const shape = own(text);
@@ -69,11 +69,6 @@ function dateShape(text: string): Shape {
   return text.includes(":") ? "instant(us)" : "day";
 }
 
-/** Returns the shape of a CSV column with values of this shape. */
-export function inCsv(shape: Shape): Shape {
-  return shape === "mixed" ? "string" : shape;
-}
-
 /** Returns the converter of a column with an inferred type. No field that it refuses may be skipped. */
 export function inferredConverter(name: string, shape: Shape, options: FieldOptions): Converter {
   const type = typeOfShape(shape) as ColumnType;
@@ -86,7 +81,7 @@ export function inferredConverter(name: string, shape: Shape, options: FieldOpti
   const asText = `read it as text with ${typesOption(name, "string")}.`;
   const isNumeric = shape === "number" || typeof shape === "object";
   return (field) => { // hot: per value
-    const wider = inCsv(union(shape, shapeOf(field)));
+    const wider = union(shape, shapeOf(field));
     const fault = misfit(name, shape, wider);
     if (fault !== undefined) {
       const asNull = `If it means that a value is missing, pass { nulls: [${quoted(field.trim())}] }.`;

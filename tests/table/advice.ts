@@ -56,9 +56,9 @@ Deno.test("A Table's errors advise what it has", async (t) => {
   await t.step("for a column that `as` can't convert", async () => {
     const path = folder.file(
       "films.ndjson",
-      '{"title": "A \\"B\\"", "year": "1979", "tags": ["a", 1]}\n{"title": 1776, "year": 1972, "tags": []}\n',
+      '{"title": "A \\"B\\"", "year": "1979", "tags": ["a", [1]]}\n{"title": 1776, "year": 1972, "tags": []}\n',
     );
-    const films = readNdjson(client, path);
+    const films = readNdjson(client, path, { types: { title: "json" } });
     const cases = [["title", "string", ['A "B"', "1776"]], ["year", "number", [1979, 1972]]] as const;
     for (const [name, type, values] of cases) {
       const [, advised] = (await refusalOf(films.as({ [name]: type }))).split("withColumns, as in ");
