@@ -1,6 +1,6 @@
 /**
- * The rules by which a Table infers types. Each value has a *shape*, and `column_sample.ts` gives a column one
- * from those in a sample. Readers test all values by the same rules, so that no value is changed to fit.
+ * The rules by which a Table infers types. Each value has a *shape*, and `column_sample.ts` gives a column
+ * one from those in a sample. Readers test all values by the same rules, so that no value is changed to fit.
  */
 
 import type { ParquetType } from "./parquet_columns.ts";

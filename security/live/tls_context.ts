@@ -31,13 +31,7 @@ import type { TlsContextOptions } from "../handshake_policy.ts";
 import { PeerTrustPolicy } from "../peer_trust_policy.ts";
 import { asksForTls, checkSecurity, requiresEncryption, type Security } from "../security.ts";
 import { forRole, ISSUER_FIELDS, ROLE_FIELDS, type TlsRole } from "../roles.ts";
-import {
-  type Certificate,
-  certificateName,
-  fingerprint256,
-  isSame,
-  parseCertificate,
-} from "../x509/certificate.ts";
+import { type Certificate, certificateName, fingerprint256, isSame } from "../x509/certificate.ts";
 import { isSignedBy } from "../x509/signatures.ts";
 import { isRsa, keyBelongsTo, keyProblem, privateKeyOf } from "../material/keys.ts";
 

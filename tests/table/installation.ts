@@ -105,13 +105,16 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       to '${folder.path}/visits' (format parquet, partition_by (year))`,
     );
     folder.file("users.csv", "id,country\n0,NO\n1,NO\n2,FR\n");
-    for (const page of ["README.md", "docs/table.md"]) {
-      const examples = blocksOf(read(page)).filter(({ text }) => text.includes("distributed/table"));
-      assertEquals(examples.length, 1, page);
-      const main = folder.file("example.ts", examples[0]?.text ?? "");
+    folder.file("orders.csv", "id,Order Date,city,net\n1,2026-01-05,Oslo,2\n1,2026-02-05,Oslo,2.5\n");
+    const examples = ["README.md", "docs/table.md"].flatMap((page) => blocksOf(read(page)))
+      .filter(({ text }) => text.includes("distributed/table"));
+    const outputs = [/h0\.example/, /h0\.example/, /"north", month: "2026-02", orders: 1, net: 2\.5/];
+    assertEquals(examples.length, outputs.length);
+    for (const [i, output] of outputs.entries()) {
+      const main = folder.file("example.ts", examples[i]?.text ?? "");
       assertMatch(
         await deno("run", "--check", "--no-prompt", ...BASIC, "--allow-write", "--allow-ffi", main),
-        /h0\.example/,
+        output,
       );
     }
     const [, args] = /^dask (sql ".*?[^\\])$/ms.exec(read("docs/table.md")) ?? [];
