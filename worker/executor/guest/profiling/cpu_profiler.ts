@@ -6,6 +6,8 @@ import type { CpuProfile } from "../../../../protocol/messages/monitoring/sample
 /** A running profiler. All of its methods are synchronous, so they work in the middle of a task's loop. */
 export class CpuProfiler {
   readonly #session = new InspectorSession();
+  /** The URLs of scripts by their ids. V8 leaves them out for evaluated functions that it has inlined. */
+  readonly #urls = new Map<string | undefined, string>();
 
   /** Starts sampling every `microseconds`. */
   constructor(microseconds: number) {
@@ -33,6 +35,17 @@ export class CpuProfiler {
   }
 
   #profile(): CpuProfile | undefined {
-    return (this.#session.post("Profiler.stop") as { profile?: CpuProfile } | undefined)?.profile;
+    const { profile } = this.#session.post("Profiler.stop") as { profile?: CpuProfile } | undefined ?? {};
+    if (profile === undefined) return undefined;
+    for (const { callFrame: { scriptId, url, lineNumber } } of profile.nodes) {
+      if (url !== "" && lineNumber >= 0) this.#urls.set(scriptId, url);
+    }
+    const nodes = profile.nodes.map(({ callFrame, ...node }) => (
+      {
+        ...node,
+        callFrame: { ...callFrame, url: callFrame.url || (this.#urls.get(callFrame.scriptId) ?? "") },
+      }
+    ));
+    return { ...profile, nodes };
   }
 }
