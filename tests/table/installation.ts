@@ -105,7 +105,10 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       to '${folder.path}/visits' (format parquet, partition_by (year))`,
     );
     folder.file("users.csv", "id,country\n0,NO\n1,NO\n2,FR\n");
-    folder.file("orders.csv", "id,Order Date,city,net\n1,2026-01-05,Oslo,2\n1,2026-02-05,Oslo,2.5\n");
+    const orders = folder.file(
+      "orders.csv",
+      "id,Order Date,city,net\n1,2026-01-05,Oslo,2\n1,2026-02-05,Oslo,2.5\n",
+    );
     const examples = ["README.md", "docs/table.md"].flatMap((page) => blocksOf(read(page)))
       .filter(({ text }) => text.includes("distributed/table"));
     const outputs = [/h0\.example/, /h0\.example/, /"north", month: "2026-02", orders: 1, net: 2\.5/];
@@ -117,6 +120,7 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
         output,
       );
     }
+    Deno.removeSync(orders); // the next example reads all CSV files
     const [, args] = /^dask (sql ".*?[^\\])$/ms.exec(read("docs/table.md")) ?? [];
     const { stdout, stderr } = await runToEnd({
       command: ["sh", "-c", `"$0" run -A jsr:@dask/distributed/dask ${args}`, Deno.execPath()],
