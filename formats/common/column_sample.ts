@@ -8,7 +8,7 @@
 
 import { isUntyped, type Shape, union } from "./shapes.ts";
 
-/** The first so many different values in each part of the sample show the majority. */
+/** Maximum number of distinct values, per part of the sample, from which the majority type is counted. */
 const VALUES_MAX = 256;
 /** Digits that a number would change, as in `007` or a telephone number. One proves that there are codes. */
 const DIGITS = /^\s*[+-]?(?:0\d+|\d{7,})\s*$/;
