@@ -122,7 +122,7 @@ export let recipeOf: (bag: Bag<unknown>) => { submitter: Submitter; plan: Plan }
  *
  * Methods that return a Bag only describe work. The others run a job, which rejects at the first error, and
  * each job reads the files again. Functions are sent as for `Client.submit`; one that can't be sent throws a
- * `FunctionSourceError` where it is given. `docs/bag.md` defines equal keys and the order of rows.
+ * `FunctionSourceError` where it is given. `docs/reference/bag.md` defines equal keys and the order of rows.
  *
  * ```ts
  * import { Client } from "jsr:@dask/distributed";

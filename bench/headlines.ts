@@ -1,4 +1,7 @@
-/** Copies the README's figures from the tables of `docs/performance.md`, so that the two always agree. */
+/**
+ * Copies the README's figures from the tables of `docs/reference/performance.md`, so that the two always
+ * agree.
+ */
 
 import { aroundSection, PAGE, replaceSection } from "./report.ts";
 

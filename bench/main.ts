@@ -1,6 +1,6 @@
 /**
  * Entry point of `deno task bench [NAME]`. Without a name, it measures all figures of
- * `docs/performance.md`, which describes each benchmark.
+ * `docs/reference/performance.md`, which describes each benchmark.
  */
 
 import { printLine } from "../tools/common/run.ts";
@@ -56,7 +56,7 @@ export const BENCHMARKS = {
   journal: program("bench/journal/main.ts", "The overhead of a journal, and the time of a restart from it"),
 } as const;
 
-/** The benchmarks of `docs/performance.md`, with their options. */
+/** The benchmarks of `docs/reference/performance.md`, with their options. */
 const MANUAL: readonly (readonly [name: keyof typeof BENCHMARKS, ...options: string[]])[] = [
   ["peers"],
   ["dask"],
@@ -98,7 +98,7 @@ if (import.meta.main) {
   Deno.exitCode = await dispatch({
     task: "bench",
     summary:
-      "Without a name, measures all figures of docs/performance.md and README.md, and writes them there.\n" +
+      "Without a name, measures all figures of docs/reference/performance.md and README.md, and writes them there.\n" +
       "That installs the other systems, and takes about 50 minutes on two cores.\n" +
       "`deno task bench NAME --help` lists the options of a benchmark.",
     subcommands: BENCHMARKS,

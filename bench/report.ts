@@ -1,6 +1,6 @@
 /**
  * Computes medians and ratios from the measurements of `dask.ts`, and writes benchmark tables to
- * `docs/performance.md`.
+ * `docs/reference/performance.md`.
  */
 
 import { wrapped } from "../tools/common/wrap_text.ts";
@@ -127,12 +127,12 @@ function shown(value: number, { unit }: Row): string {
 }
 
 /** The page with the tables. */
-export const PAGE: URL = new URL("../docs/performance.md", import.meta.url);
+export const PAGE: URL = new URL("../docs/reference/performance.md", import.meta.url);
 
 /** The flag with which a benchmark writes its section of the page. */
 export const WRITE_FLAG = {
   type: "boolean",
-  help: "Write the results to docs/performance.md [off]",
+  help: "Write the results to docs/reference/performance.md [off]",
 } as const;
 
 /** Splits a Markdown file at the markers `<!-- NAME: begin -->` and `<!-- NAME: end -->`. */
@@ -154,7 +154,7 @@ export async function replaceSection(file: URL, name: string, text: string): Pro
   await Deno.writeTextFile(file, `${before}\n${lines}\n${after}`);
 }
 
-/** Replaces a section of `docs/performance.md`. */
+/** Replaces a section of `docs/reference/performance.md`. */
 export function writeSection(name: string, text: string): Promise<void> {
   return replaceSection(PAGE, name, text);
 }

@@ -915,7 +915,7 @@ export class Client implements AsyncDisposable {
    * ```
    *
    * The task must still be held by a Future, of any program, and have been submitted with this client's
-   * certificate. Pure inputs are recomputed if necessary, but no others; see `docs/debugging.md`.
+   * certificate. Pure inputs are recomputed if necessary, but no others; see `docs/reference/debugging.md`.
    *
    * @param about A Future, whose end is awaited, or the key of a task that has ended.
    * @param options `timeout` limits only the wait for the task and its inputs. The function gets `signal` as

@@ -1,8 +1,8 @@
 /**
  * Checks architecture rules that the compiler does not: imports go only down the layer table of
- * `docs/architecture.md` and form no cycle, except small ones of types; pure folders use no Deno, Node or
- * clock API; no type is `any`; no array is spread into `push`; comments and documents are at most 110 columns
- * wide; only the owners of memory force garbage collection; the release tools import no test code.
+ * `docs/internals/architecture.md` and form no cycle, except small ones of types; pure folders use no Deno,
+ * Node or clock API; no type is `any`; no array is spread into `push`; comments and documents are at most 110
+ * columns wide; only the owners of memory force garbage collection; the release tools import no test code.
  *
  * Run with `deno task test arch`.
  */
@@ -29,7 +29,7 @@ const deploy = ["deploy", ...client];
 const collectionTasks = ["collection/tasks", "formats", "worker/executor", ...runtime];
 const collection = ["collection", ...collectionTasks, ...client];
 
-/** The layer table of `docs/architecture.md`, from the top down. */
+/** The layer table of `docs/internals/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
     {
@@ -119,7 +119,7 @@ const rules: Rules = {
 };
 
 /** The page that describes the layers. */
-const PAGE = "docs/architecture.md";
+const PAGE = "docs/internals/architecture.md";
 /** Maximum width of comments and documents. */
 const COLUMNS = 110;
 

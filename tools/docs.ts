@@ -6,10 +6,13 @@ import { dispatch, program } from "./common/subcommands.ts";
 export const GENERATORS = {
   metrics: program(
     "tools/docs/metrics.ts",
-    "docs/metrics.md: Dask's Prometheus metrics and their equivalents here",
+    "docs/operations/metrics.md: Dask's Prometheus metrics and their equivalents here",
   ),
-  parity: program("tools/docs/parity.ts", "docs/parity.md: Dask's public names and their equivalents here"),
-  pictures: program("tools/docs/pictures.ts", "The screenshots in docs/monitoring.md"),
+  parity: program(
+    "tools/docs/parity.ts",
+    "docs/reference/parity.md: Dask's public names and their equivalents here",
+  ),
+  pictures: program("tools/docs/pictures.ts", "The screenshots in docs/operations/monitoring.md"),
 } as const;
 
 if (import.meta.main) {

@@ -39,7 +39,7 @@ jobs:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
-    # docs/platforms.md lists what is known to work on each platform.
+    # docs/reference/platforms.md lists what is known to work on each platform.
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
       - uses: actions/checkout@v7

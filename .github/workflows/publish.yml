@@ -1,6 +1,6 @@
 name: publish
 
-# A tag such as v0.4.0 publishes that version to JSR (docs/releasing.md).
+# A tag such as v0.4.0 publishes that version to JSR (docs/internals/releasing.md).
 on:
   push:
     tags: ["v*"]

@@ -1,7 +1,7 @@
 /**
  * The functions of a Bag's tasks. A worker imports this module from its own copy of the package
- * (`docs/wire.md`, "Function bodies"). Each function gets what a group of tasks shares, and then the argument
- * of one task. File formats and their libraries are loaded on first use.
+ * (`docs/internals/wire.md`, "Function bodies"). Each function gets what a group of tasks shares, and then
+ * the argument of one task. File formats and their libraries are loaded on first use.
  */
 
 import { checked } from "../../collection/tasks/checks.ts";

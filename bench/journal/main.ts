@@ -1,6 +1,6 @@
 /**
  * Measures the overhead of a scheduler's journal, and the time of a restart from it, with real processes over
- * mutual TLS. `docs/performance.md` describes the method.
+ * mutual TLS. `docs/reference/performance.md` describes the method.
  *
  * `deno task bench journal [--clusters N] [--tasks N] [--folder DIR] [--write]`
  */

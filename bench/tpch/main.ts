@@ -1,6 +1,7 @@
 /**
  * Runs the 22 statements of TPC-H on this package, Dask DataFrame, Daft on Ray and DuckDB, one system after
- * the other, and checks all rows against DuckDB's. `docs/performance.md` has the method. Needs Linux.
+ * the other, and checks all rows against DuckDB's. `docs/reference/performance.md` has the method. Needs
+ * Linux.
  *
  * It fails if this package gives no result or a wrong one, or if at scale 1 or below a query takes more than
  * three times one DuckDB thread's time plus a second. A peer's failure is only reported.

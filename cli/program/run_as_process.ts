@@ -41,7 +41,7 @@ const CLEAN_UP_MS = 5000;
 /** File descriptor of the standard input. */
 const STDIN = 0;
 
-/** Exit code by error code; other errors exit with 1. See `docs/production.md`. */
+/** Exit code by error code; other errors exit with 1. See `docs/operations/production.md`. */
 const EXIT_CODES: Readonly<Record<string, number>> = {
   BAD_ARGUMENT: 2, // a role rejected the value of a flag
   PLAIN_TEXT: 2,

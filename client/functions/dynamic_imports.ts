@@ -29,8 +29,8 @@ export function findBareImports(fn: AnyNode, shift: number): BareImport[] {
 }
 
 /**
- * Returns the field `specifiers` of a function's body (`docs/wire.md`). It leaves out the names that the
- * program can't resolve, which the worker then tries itself.
+ * Returns the field `specifiers` of a function's body (`docs/internals/wire.md`). It leaves out the names
+ * that the program can't resolve, which the worker then tries itself.
  *
  * @param text The function's source.
  * @param caller URL of the file that submits the function.

@@ -1,6 +1,6 @@
 /**
  * Builds the function of a fused task (a chain of tasks that runs as one). Its serialized form contains the
- * serialized functions of all steps of the chain (`docs/wire.md`).
+ * serialized functions of all steps of the chain (`docs/internals/wire.md`).
  */
 
 import { shortName } from "../../internal/short_names.ts";

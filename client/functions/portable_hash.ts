@@ -24,7 +24,7 @@ export function portableHash(fn: FunctionBody): FunctionBody["hash"] { // hot: p
   return hash;
 }
 
-/** Returns `body` itself if neither it nor a body inside it (`docs/wire.md`) needs a change. */
+/** Returns `body` itself if neither it nor a body inside it (`docs/internals/wire.md`) needs a change. */
 function portableBody(body: Uint8Array): Uint8Array {
   const given = decodeMsgpack(body);
   const changed = portable(given);

@@ -118,7 +118,7 @@ function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): 
   return hidden && `${hidden}, which its own properties don't show; give the options "encode" and "decode"`;
 }
 
-/** The latest field `classes` (`docs/wire.md`), and whether it has values of outer variables. */
+/** The latest field `classes` (`docs/internals/wire.md`), and whether it has values of outer variables. */
 let field: { readonly bytes: Uint8Array; readonly hasValues: boolean } | undefined;
 
 function currentField(): Uint8Array { // hot: per task

@@ -47,8 +47,8 @@ export interface TaskOptions extends LimitOptions {
   pure?: boolean;
   /**
    * A folder or `s3:` URL that all workers reach. Results of pure tasks are stored there, and a later run
-   * computes only what is missing (`docs/cache.md`). It is refused unless `pure` is stated, also for the
-   * task's inputs. With `false`, results are not stored. Default: false.
+   * computes only what is missing (`docs/reference/cache.md`). It is refused unless `pure` is stated, also
+   * for the task's inputs. With `false`, results are not stored. Default: false.
    */
   cache?: string | false;
   /**
@@ -68,8 +68,8 @@ export interface TaskOptions extends LimitOptions {
   /**
    * Whether a task may start more than once, as after the loss of its worker or its result. With false, for
    * payments and the like, a task that may have started is never started again, and fails with the code
-   * `"NOT_RERUN"` instead (`docs/failures.md`). False is refused with `retries`, `pure` or `cache`, for Bags
-   * and Tables, in a task that may itself rerun or an actor's method, and under Dask's scheduler.
+   * `"NOT_RERUN"` instead (`docs/reference/failures.md`). False is refused with `retries`, `pure` or `cache`,
+   * for Bags and Tables, in a task that may itself rerun or an actor's method, and under Dask's scheduler.
    * Default: true.
    */
   rerun?: boolean;

@@ -56,8 +56,8 @@ export interface ClientStateOptions {
   /** Start time of the first heartbeat interval. */
   readonly now: number;
   /**
-   * Whether the scheduler acknowledges messages by sequence number (`docs/wire.md`). Dask's does not: a
-   * report about a released task, other than a cancellation, can then be mistaken for one about its
+   * Whether the scheduler acknowledges messages by sequence number (`docs/internals/wire.md`). Dask's does
+   * not: a report about a released task, other than a cancellation, can then be mistaken for one about its
    * resubmission. Default: true.
    */
   readonly sendsAcks?: boolean;

@@ -3,7 +3,7 @@
  * kind.
  *
  * Messages that request keys, or must not be handled twice, get a sequence number. The scheduler acknowledges
- * a number before it sends any report that results from that message (`docs/wire.md`).
+ * a number before it sends any report that results from that message (`docs/internals/wire.md`).
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -1,8 +1,8 @@
 /**
  * Retains sent messages until the scheduler has acknowledged them, to send them again after a reconnect.
  *
- * Messages with sequence numbers are acknowledged by number (`docs/wire.md`). The others are idempotent: they
- * release something, or request a report.
+ * Messages with sequence numbers are acknowledged by number (`docs/internals/wire.md`). The others are
+ * idempotent: they release something, or request a report.
  */
 
 import { assert } from "../../internal/assert.ts";

@@ -20,7 +20,7 @@ import type { KeyRefId, KeyState } from "./key_state.ts";
 export interface FunctionBody {
   /** SHA-256 of `body`, hexadecimal. */
   readonly hash: FunctionHash;
-  /** The serialized bytes, see `docs/wire.md`. */
+  /** The serialized bytes, see `docs/internals/wire.md`. */
   readonly body: Uint8Array;
   /** What the scheduler shows in place of the names in the keys, if that differs. */
   readonly labels?: Labels;

@@ -98,7 +98,7 @@ function unversionedModuleOf(fn: NamedFunctionBody): string | undefined { // hot
 /** Matches an `import()` of a string literal. */
 const IMPORT = /\bimport\s*\(\s*["'`]([^"'`$\s]+)["'`]/g;
 
-/** Yields such modules from a function body, and from the bodies inside it (`docs/wire.md`). */
+/** Yields such modules from a function body, and from the bodies inside it (`docs/internals/wire.md`). */
 function* unversionedIn(body: Uint8Array): Generator<string, undefined> {
   const fields = decodeMsgpack(body) as Record<string, unknown>;
   const { source, specifiers, links, bodies, classes } = fields;

@@ -70,7 +70,8 @@ Deno.test("keyOf joins a name and a token as Dask does", () => {
 
 Deno.test("taskToken of long arguments is their plain SHA-256", () => {
   const args = Uint8Array.from({ length: 600_000 }, (_, i) => i % 251);
-  assertEquals(taskToken(F, args, []), "1658734f8f4d9cfb7ae7e8a456de619a"); // made in Python, by docs/wire.md
+  // Python made this token, following docs/internals/wire.md.
+  assertEquals(taskToken(F, args, []), "1658734f8f4d9cfb7ae7e8a456de619a");
 });
 
 Deno.test("valueTokenYielding detects a difference in any chunk, as valueToken does", async () => {

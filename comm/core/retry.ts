@@ -1,6 +1,7 @@
 /**
  * Retries connection attempts with back-off. Source: `connect` in `distributed/comm/core.py`, plus our own
- * rule for connections that close between the TLS handshake and the first message (`docs/architecture.md`).
+ * rule for connections that close between the TLS handshake and the first message
+ * (`docs/internals/architecture.md`).
  */
 
 import type { Address } from "../../protocol/messages/types/field_validators.ts";

@@ -1,7 +1,7 @@
 /**
  * A minimal HTTP/1.1 server over this package's byte streams, so that HTTP clients pass the same certificate
  * checks as all other peers. It supports only what browsers and scrapers need: sequential requests with small
- * bodies. `docs/design.md` (Dependencies) says why it is not `node:http`.
+ * bodies. `docs/internals/design.md` (Dependencies) says why it is not `node:http`.
  */
 
 import { Buffer } from "node:buffer";

@@ -1,5 +1,5 @@
 /**
- * Cancels a waiting request without closing its connection (`cancel-request` in `docs/wire.md`).
+ * Cancels a waiting request without closing its connection (`cancel-request` in `docs/internals/wire.md`).
  * Dask's protocol has no such message, so with Python peers an abort closes the connection.
  */
 

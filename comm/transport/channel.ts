@@ -18,7 +18,7 @@ export const WINDOW_BYTES: number = 2 ** 20;
 /** Largest window, which a reader that keeps up is given. It allows 160 MB/s with round trips of 50 ms. */
 export const WINDOW_MAX_BYTES: number = 8 * WINDOW_BYTES;
 
-/** Kinds of records on a multiplexed connection (`docs/wire.md`, "Channels"). */
+/** Kinds of records on a multiplexed connection (`docs/internals/wire.md`, "Channels"). */
 export const Kind = { open: 0, data: 1, credit: 2, end: 3 } as const;
 
 /**

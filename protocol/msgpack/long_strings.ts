@@ -18,7 +18,7 @@ const HASH_BITS = 22;
 
 /**
  * Returns the signature of a long string: equal for equal strings, and never equal for different lengths. It
- * is part of the wire format, so only a minor release may change it (`docs/wire.md`).
+ * is part of the wire format, so only a minor release may change it (`docs/internals/wire.md`).
  */
 export function signatureOf(text: string): number {
   const { length } = text;

@@ -1,7 +1,7 @@
 /**
- * Results in *parts*, of which a task can take a range without the rest (`docs/wire.md`, "Results in parts").
- * Such a result is an ordinary payload with one frame for each part, so only the code that selects a range
- * needs to know about parts. Only the tasks of Bags and Tables return them.
+ * Results in *parts*, of which a task can take a range without the rest (`docs/internals/wire.md`, "Results
+ * in parts"). Such a result is an ordinary payload with one frame for each part, so only the code that
+ * selects a range needs to know about parts. Only the tasks of Bags and Tables return them.
  */
 
 import { SerializationError, Serialized, type SerializedHeader } from "../msgpack/serialized.ts";

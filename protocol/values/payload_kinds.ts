@@ -116,7 +116,9 @@ export function kindOf({ header, frames }: Serialized | SlicedPayload): number |
   return isWhole && header["is-collection"] !== true ? PayloadKind.plain : undefined;
 }
 
-/** Maximum bytes of a value that is sent in the body of a message (`docs/wire.md`, "Inline values"). */
+/**
+ * Maximum bytes of a value that is sent in the body of a message (`docs/internals/wire.md`, "Inline values").
+ */
 export const INLINE_BYTES = 1024;
 /**
  * First byte of an inline value that is not plain data. The payload kind follows it. No MessagePack value

@@ -7,7 +7,7 @@ import { fromInline, kindOf, payloadOfKind, toInline } from "./payload_kinds.ts"
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 import { deserializeInline, serializeValue } from "./serialize.ts";
 
-/** In the order of their kinds in `docs/wire.md`, from 2 on. */
+/** In the order of their kinds in `docs/internals/wire.md`, from 2 on. */
 const CLASSES = [
   ...[Uint8Array, Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array],
   ...[BigInt64Array, BigUint64Array, Float16Array, Float32Array, Float64Array],

@@ -1,7 +1,8 @@
 /**
  * The entry point of value serialization: picks a format for each value (plain MessagePack, columnar, typed
- * array or structured clone), and deserializes the serializer families of `docs/wire.md`. Payloads for Python
- * are created in `python_payloads.ts`. To add a value type, start at `protocol/values/clone/value_types.ts`.
+ * array or structured clone), and deserializes the serializer families of `docs/internals/wire.md`. Payloads
+ * for Python are created in `python_payloads.ts`. To add a value type, start at
+ * `protocol/values/clone/value_types.ts`.
  *
  * These formats are stored data. Existing bytes must keep their meaning: see `PAYLOAD_VERSION` in
  * `scheduler/journal/sqlite_format.ts`, and `ENCODING` in `runtime/cache/entry_format.ts`.

@@ -34,7 +34,7 @@ function familyOf(value: unknown): unknown {
   return header["type"] ?? header["serializer"];
 }
 
-Deno.test("serializeValue picks the family that docs/wire.md names", () => {
+Deno.test("serializeValue picks the family that docs/internals/wire.md names", () => {
   for (const value of [null, true, 1, -0, NaN, 0.5, "text", [1, [2]], { a: { b: [] } }, [], {}]) {
     assertEquals(familyOf(value), "msgpack", String(value));
   }

@@ -1,4 +1,4 @@
-/** A cache of results: a folder, local or on S3, with one file for each key (`docs/cache.md`). */
+/** A cache of results: a folder, local or on S3, with one file for each key (`docs/reference/cache.md`). */
 
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";

@@ -14,7 +14,7 @@ import { foldersAbove } from "./local_files.ts";
 import type { Lock, LockedPackage } from "./lock_file.ts";
 import { packageParts } from "./package_versions.ts";
 
-/** What a program knows of one of its npm packages (`docs/wire.md`). */
+/** What a program knows of one of its npm packages (`docs/internals/wire.md`). */
 export interface PackageFacts {
   /**
    * The packages that it imports, as `npm:NAME@VERSION`, by the names under which it does. Workers choose the

@@ -3,7 +3,7 @@
 import type { Packages } from "./installed_packages.ts";
 import type { Lock } from "./lock_file.ts";
 
-/** A program, with the URLs that its files have on the submitter's machine (`docs/wire.md`). */
+/** A program, with the URLs that its files have on the submitter's machine (`docs/internals/wire.md`). */
 export interface UploadedProgram {
   /** URL of the main module. */
   readonly main: string;

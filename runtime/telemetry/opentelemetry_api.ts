@@ -1,7 +1,7 @@
 /**
  * Finds the OpenTelemetry providers of this process. Deno registers them globally if `OTEL_DENO=true`, and so
  * does an SDK that user code sets up on Node or Bun. Only the types of `@opentelemetry/api` are imported
- * (`docs/design.md`, Dependencies).
+ * (`docs/internals/design.md`, Dependencies).
  */
 
 import type * as api from "@opentelemetry/api";

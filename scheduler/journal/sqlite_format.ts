@@ -17,10 +17,10 @@ export const SCHEMA_VERSION = 2;
 
 /**
  * Version of the bytes that the scheduler stores without reading them: function bodies and their hashes,
- * arguments, errors, datasets and plugins (`protocol/values/`, and "Function bodies" in `docs/wire.md`).
- * Workers and clients of a later release read them. Raise it if existing bytes get another meaning; a new
- * kind of body or value needs no new version. It does not cover Python's pickles, or the tasks of a Bag,
- * which run only on workers of their client's minor release.
+ * arguments, errors, datasets and plugins (`protocol/values/`, and "Function bodies" in
+ * `docs/internals/wire.md`). Workers and clients of a later release read them. Raise it if existing bytes get
+ * another meaning; a new kind of body or value needs no new version. It does not cover Python's pickles, or
+ * the tasks of a Bag, which run only on workers of their client's minor release.
  */
 export const PAYLOAD_VERSION = 1;
 

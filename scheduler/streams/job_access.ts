@@ -1,7 +1,7 @@
 /**
  * Decides what the program of a detached job may do. Its connections have its worker's certificate, and a
  * ticket that the worker has written into their handshake. They count as the submitter's, with `submit`
- * access, while the job runs (`docs/security.md`).
+ * access, while the job runs (`docs/operations/security.md`).
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -1,7 +1,7 @@
 /**
  * The functions of a Table's tasks. A worker imports this module from its own copy of the package
- * (`docs/wire.md`, "Function bodies"). DuckDB is loaded before all else, so that a worker which can't run
- * Tables gives that as the reason.
+ * (`docs/internals/wire.md`, "Function bodies"). DuckDB is loaded before all else, so that a worker which
+ * can't run Tables gives that as the reason.
  */
 
 import type { Analysis, Pass, PassInput, PassSettings, Query } from "./common/contract.ts";

@@ -1,4 +1,4 @@
-/** `docs/errors.md` lists exactly the error classes and codes of the package. */
+/** `docs/reference/errors.md` lists exactly the error classes and codes of the package. */
 
 import { assertEquals } from "@std/assert";
 import * as main from "../../mod.ts";
@@ -13,7 +13,7 @@ const CODE =
 /** Codes of Node that the package imitates internally. Programs don't see them. */
 const INTERNAL = ["ECONNRESET", "EMFILE", "ERR_ACCESS_DENIED"];
 
-const rows = (await readPage("errors.md")).split("\n").filter((line) => line.startsWith("| `"));
+const rows = (await readPage("reference/errors.md")).split("\n").filter((line) => line.startsWith("| `"));
 
 /** Returns the names in one column of the page's tables. */
 function column(index: number): string[] {
@@ -21,7 +21,7 @@ function column(index: number): string[] {
   return [...new Set(names)].sort();
 }
 
-Deno.test("docs/errors.md lists every error code in the source, and no other", async () => {
+Deno.test("docs/reference/errors.md lists every error code in the source, and no other", async () => {
   const files = (await publishedFiles(await readManifest())).filter((path) => path.endsWith(".ts"));
   const codes = files.flatMap((path) =>
     Array.from(Deno.readTextFileSync(new URL(path, root)).matchAll(CODE), ([, code = ""]) => code)
@@ -29,7 +29,7 @@ Deno.test("docs/errors.md lists every error code in the source, and no other", a
   assertEquals(column(0), [...new Set(codes)].filter((code) => !INTERNAL.includes(code)).sort());
 });
 
-Deno.test("docs/errors.md lists every exported error class, and no other", () => {
+Deno.test("docs/reference/errors.md lists every exported error class, and no other", () => {
   const exported = Object.entries({ ...main, ...testing })
     .filter(([, value]) => typeof value === "function" && value.prototype instanceof Error)
     .map(([name]) => name).filter((name) => name !== "DistributedError");

@@ -1,6 +1,6 @@
 /**
  * Sends every operation and HTTP request, with each kind of certificate, to each kind of server, and compares
- * the outcome with the table of rights in `docs/security.md`. Run by `deno task test interop`.
+ * the outcome with the table of rights in `docs/operations/security.md`. Run by `deno task test interop`.
  */
 
 import { assert, assertEquals } from "@std/assert";
@@ -121,7 +121,10 @@ async function faultsOf(
 function assertNone(faults: readonly Fault[]): void {
   const lines = [...Map.groupBy(faults, ([what]) => what)]
     .map(([what, found]) => `[${[...new Set(found.map(([, caller]) => caller))].join(", ")}] ${what}`);
-  assert(lines.length === 0, `These differ from the table in docs/security.md:\n${lines.join("\n")}`);
+  assert(
+    lines.length === 0,
+    `These differ from the table in docs/operations/security.md:\n${lines.join("\n")}`,
+  );
 }
 
 /** Sends the requests with each certificate. */

@@ -35,7 +35,7 @@ Deno.test("DuckDB and Flechette are no dependencies of the package, and have one
     [FLECHETTE.name]: FLECHETTE.version,
   });
   for (const specifier of [SPECIFIER, ARROW_SPECIFIER]) {
-    assertStringIncludes(read("docs/table.md"), specifier);
+    assertStringIncludes(read("docs/reference/table.md"), specifier);
   }
 });
 
@@ -109,7 +109,7 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       "orders.csv",
       "id,Order Date,city,net\n1,2026-01-05,Oslo,2\n1,2026-02-05,Oslo,2.5\n",
     );
-    const examples = ["README.md", "docs/table.md"].flatMap((page) => blocksOf(read(page)))
+    const examples = ["README.md", "docs/reference/table.md"].flatMap((page) => blocksOf(read(page)))
       .filter(({ text }) => text.includes("distributed/table"));
     const outputs = [/h0\.example/, /h0\.example/, /"north", month: "2026-02", orders: 1, net: 2\.5/];
     assertEquals(examples.length, outputs.length);
@@ -121,7 +121,7 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       );
     }
     Deno.removeSync(orders); // the next example reads all CSV files
-    const [, args] = /^dask (sql ".*?[^\\])$/ms.exec(read("docs/table.md")) ?? [];
+    const [, args] = /^dask (sql ".*?[^\\])$/ms.exec(read("docs/reference/table.md")) ?? [];
     const { stdout, stderr } = await runToEnd({
       command: ["sh", "-c", `"$0" run -A jsr:@dask/distributed/dask ${args}`, Deno.execPath()],
       cwd: folder.path,

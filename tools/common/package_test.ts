@@ -8,7 +8,7 @@ Deno.test("globExpression supports files, folders, * and **", () => {
   assert(globExpression("comm/**/*.ts").test("comm/core/comm.ts"));
   assert(globExpression("comm/**/*.ts").test("comm/deep/er/comm.ts"));
   assertFalse(globExpression("comm/**/*.ts").test("comm/comm_ts"));
-  assert(globExpression("docs").test("docs/wire.md"));
+  assert(globExpression("docs").test("docs/internals/wire.md"));
 });
 
 Deno.test("publishedFiles excludes tests and development files", async () => {

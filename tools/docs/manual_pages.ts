@@ -1,27 +1,26 @@
 /** The pages of the manual for users, whose examples are type-checked and run. */
 
+import { readdirSync } from "node:fs";
 import { root } from "../common/package.ts";
 
-/** Pages in `docs/` that are generated or written for maintainers. Their code blocks are not examples. */
-const OTHER_PAGES: readonly string[] = [
-  "architecture.md",
-  "conformance.md",
-  "design.md",
-  "metrics.md",
-  "parity.md",
-  "performance.md",
-  "releasing.md",
-  "wire.md",
+/** Pages for users that are generated. As in `internals/`, their code blocks are not examples. */
+const GENERATED_PAGES: readonly string[] = [
+  "operations/metrics.md",
+  "reference/parity.md",
+  "reference/performance.md",
 ];
 
-/** File names of all pages in `docs/`. */
-export const ALL_PAGES: readonly string[] = Array.from(Deno.readDirSync(new URL("docs/", root)))
-  .map(({ name }) => name).filter((name) => name.endsWith(".md")).sort();
+/** Paths of all pages, relative to `docs/`. */
+export const ALL_PAGES: readonly string[] = readdirSync(new URL("docs/", root), {
+  recursive: true,
+  encoding: "utf8",
+}).filter((path) => path.endsWith(".md")).sort();
 
-/** File names of the manual's pages in `docs/`. */
-export const MANUAL_PAGES: readonly string[] = ALL_PAGES.filter((name) => !OTHER_PAGES.includes(name));
+/** Paths of the manual's pages, relative to `docs/`. */
+export const MANUAL_PAGES: readonly string[] = ALL_PAGES
+  .filter((path) => !path.startsWith("internals/") && !GENERATED_PAGES.includes(path));
 
-/** Returns the text of a page in `docs/`, by its file name. */
-export function readPage(name: string): Promise<string> {
-  return Deno.readTextFile(new URL(`docs/${name}`, root));
+/** Returns the text of a page, by its path relative to `docs/`. */
+export function readPage(path: string): Promise<string> {
+  return Deno.readTextFile(new URL(`docs/${path}`, root));
 }

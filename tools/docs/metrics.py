@@ -1,4 +1,4 @@
-"""Prints the metrics of a running Dask as JSON: what `docs/metrics.md` compares with."""
+"""Prints the metrics of a running Dask as JSON: what `docs/operations/metrics.md` compares with."""
 
 import json
 import urllib.request

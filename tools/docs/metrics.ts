@@ -1,6 +1,7 @@
 /**
- * Writes `docs/metrics.md`, which lists each Prometheus metric of Dask with its equivalent here. It starts a
- * cluster of each kind, runs the same work on both, and reads `/metrics` of their schedulers and workers.
+ * Writes `docs/operations/metrics.md`, which lists each Prometheus metric of Dask with its equivalent here.
+ * It starts a cluster of each kind, runs the same work on both, and reads `/metrics` of their schedulers and
+ * workers.
  *
  * Run with `deno task docs metrics`; `--check` compares the page instead of writing it. Fails if a metric of
  * Dask is missing here or has another type or other labels, unless `NOTES` explains why, or if `promtool` is
@@ -13,7 +14,7 @@ import { pythonWithDask } from "../setup/python.ts";
 import { root } from "../common/package.ts";
 import { printLine, run } from "../common/run.ts";
 
-const PAGE = new URL("docs/metrics.md", root);
+const PAGE = new URL("docs/operations/metrics.md", root);
 
 /** The metadata of a metric, without its samples. */
 interface Shape {
@@ -164,7 +165,7 @@ if (import.meta.main) {
   const [page, problems] = await compareMetrics(Deno.env.get("DASK_PYTHON") ?? await pythonWithDask());
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(PAGE, page);
   else if (await Deno.readTextFile(PAGE) !== page) {
-    problems.push("docs/metrics.md is out of date: run deno task docs metrics");
+    problems.push("docs/operations/metrics.md is out of date: run deno task docs metrics");
   }
   for (const problem of problems) printLine(problem);
   printLine(`${problems.length} findings`);

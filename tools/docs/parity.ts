@@ -1,6 +1,6 @@
 /**
- * Writes `docs/parity.md`, which lists each public member of Dask's classes, each flag and each setting, with
- * its equivalent here. The names come from the installed Python package.
+ * Writes `docs/reference/parity.md`, which lists each public member of Dask's classes, each flag and each
+ * setting, with its equivalent here. The names come from the installed Python package.
  *
  * Run with `deno task docs parity`. `--check` compares the page instead of writing it; `--offline` reads the
  * names from the existing page.
@@ -22,7 +22,7 @@ import {
 } from "./parity/scenarios.ts";
 import { printLine, run } from "../common/run.ts";
 
-const PAGE = new URL("docs/parity.md", root);
+const PAGE = new URL("docs/reference/parity.md", root);
 
 /** Common start of all settings, which the page leaves out. */
 const SETTING_PREFIX = "distributed.";
@@ -187,7 +187,7 @@ if (import.meta.main) {
   }
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(PAGE, page);
   else if (await Deno.readTextFile(PAGE) !== page) {
-    printLine("docs/parity.md is out of date: run deno task docs parity");
+    printLine("docs/reference/parity.md is out of date: run deno task docs parity");
     Deno.exitCode = 1;
   }
 }

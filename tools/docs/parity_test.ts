@@ -14,9 +14,9 @@ const SECTIONS = [
   "configuration",
 ];
 
-const page = await Deno.readTextFile(new URL("docs/parity.md", root));
+const page = await Deno.readTextFile(new URL("docs/reference/parity.md", root));
 
-Deno.test("docs/parity.md is up to date with the notes, flags and settings", () => {
+Deno.test("docs/reference/parity.md is up to date with the notes, flags and settings", () => {
   assertEquals(parityPage(namesIn(page)), page, "run deno task docs parity");
 });
 

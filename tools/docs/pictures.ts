@@ -1,6 +1,6 @@
 /**
- * Takes the screenshots of `docs/monitoring.md`: the dashboard in Chromium, while simulated workers run
- * an example workload.
+ * Takes the screenshots of `docs/operations/monitoring.md`: the dashboard in Chromium, while simulated
+ * workers run an example workload.
  *
  * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows a larger cluster.
  */

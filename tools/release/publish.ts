@@ -3,7 +3,7 @@
  * warnings about the dynamic imports that load tasks are accepted.
  *
  * Run with `deno task publish:check`; `deno run -A tools/release/publish.ts --publish` publishes
- * (`docs/releasing.md`).
+ * (`docs/internals/releasing.md`).
  */
 
 import { fileURLToPath, pathToFileURL } from "node:url";

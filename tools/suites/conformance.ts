@@ -4,7 +4,7 @@
  * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`. `--tests` names a
  * checkout of Dask's repository, which contains `distributed/tests`. The default is the older and smaller set
  * of tests that Debian packages. The gate runs a sixth of them. `--write`
- * writes `docs/conformance.md`.
+ * writes `docs/internals/conformance.md`.
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
  * it exceeds its retry budget.
@@ -184,7 +184,7 @@ async function main(args: readonly string[]): Promise<Counts> {
   const { text, on } = toolFlags(args, {
     tests: { type: "string", value: "FOLDER", help: "Checkout of Dask's repository" },
     only: { type: "string", value: "TEXT", help: "Run only the tests with this in their names" },
-    write: { type: "boolean", help: "Write docs/conformance.md" },
+    write: { type: "boolean", help: "Write docs/internals/conformance.md" },
   });
   if (on["write"] === true && (text["only"] !== undefined || Deno.env.has("TEST_SAMPLE"))) {
     throw new Error("--write needs the results of all tests: leave out --only, and unset TEST_SAMPLE");
@@ -203,7 +203,7 @@ async function main(args: readonly string[]): Promise<Counts> {
     for (const line of lines) printLine(line);
     if (on["write"] === true) {
       const page = conformancePage(ran.results, known, suite.name, await daskVersion(python));
-      await Deno.writeTextFile(new URL("docs/conformance.md", root), page);
+      await Deno.writeTextFile(new URL("docs/internals/conformance.md", root), page);
     }
     return counts;
   } finally {

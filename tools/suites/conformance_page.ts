@@ -1,4 +1,4 @@
-/** Formats the results of Dask's own tests as `docs/conformance.md`. */
+/** Formats the results of Dask's own tests as `docs/internals/conformance.md`. */
 
 import { wrapped } from "../common/wrap_text.ts";
 import { type Result, RETRY_BUDGET } from "./conformance_results.ts";

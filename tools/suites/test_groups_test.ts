@@ -24,7 +24,7 @@ Deno.test("testModules chooses the tests below given folders, and refuses a fold
     "comm/a_test.ts",
     "comm/limits/b_test.ts",
     "commands/c_test.ts",
-    "docs/tasks.md",
+    "docs/reference/tasks.md",
   ];
   assertEquals(testModules(files).length, 3);
   assertEquals(testModules(files, ["comm", "comm/limits/"]), ["comm/a_test.ts", "comm/limits/b_test.ts"]);

@@ -231,7 +231,9 @@ export interface Executor extends AsyncDisposable {
   abandon(key: Key, seconds: number): void;
   /** Passes permits on to the running task that has asked for them, if it still runs. */
   grantPermits?(message: PermitsGranted): void;
-  /** Stores the body of a function (`docs/wire.md`), so that later requests can refer to its hash. */
+  /**
+   * Stores the body of a function (`docs/internals/wire.md`), so that later requests can refer to its hash.
+   */
   addFunction(hash: FunctionHash, body: Uint8Array): void;
   /** Returns the body of a function that was added. */
   functionBody(hash: FunctionHash): Uint8Array | undefined;

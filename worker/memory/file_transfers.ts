@@ -1,6 +1,7 @@
 /**
  * Streams results in parts from one worker's files to another's, a slice at a time, ahead of the reply to
- * `get_data` (`docs/wire.md`, "Results in files"). Neither end holds more than a few slices in memory.
+ * `get_data` (`docs/internals/wire.md`, "Results in files"). Neither end holds more than a few slices in
+ * memory.
  */
 
 import { crc32 } from "node:zlib";

@@ -49,7 +49,11 @@ Deno.test(
 
 Deno.test("The nanny's GLIBC_TUNABLES matches the manual and the deployment examples", async () => {
   for (
-    const file of ["tuning.md", "deploy/container/Containerfile", "deploy/systemd/dask-worker.service"]
+    const file of [
+      "reference/tuning.md",
+      "deploy/container/Containerfile",
+      "deploy/systemd/dask-worker.service",
+    ]
   ) {
     const text = await Deno.readTextFile(new URL(`../../docs/${file}`, import.meta.url));
     assertStringIncludes(text, `GLIBC_TUNABLES=${TUNABLES}\n`, file);

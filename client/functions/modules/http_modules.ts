@@ -8,7 +8,7 @@ const logger = getLogger("distributed.client");
 /** Matches a release number or a commit hash. The content behind such a URL does not change. */
 const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
 
-/** The lock entries for remote modules that are sent to workers (`docs/wire.md`). */
+/** The lock entries for remote modules that are sent to workers (`docs/internals/wire.md`). */
 export interface WebPins extends Pick<Lock, "specifiers" | "remote" | "redirects"> {
   /** URLs of the remote modules that the program or a local module imports directly. */
   readonly roots: readonly string[];

@@ -35,7 +35,9 @@ export const ANY_IMPORT: RegExp = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)
 const LOCATION =
   /\bimport\s*\.\s*meta\b(?!\s*\.\s*main\b)|\b(?:__dirname|__filename|require\.resolve|module\.(?:filename|id|paths?)|getCallSites)\b|\.stack\b/;
 
-/** A module and its local dependencies, as they appear in a serialized function (`docs/wire.md`). */
+/**
+ * A module and its local dependencies, as they appear in a serialized function (`docs/internals/wire.md`).
+ */
 export interface ModuleGraph {
   /**
    * For each file URL: the file's version, which changes whenever the file or one of its dependencies does,

@@ -1,6 +1,6 @@
 /**
- * The function body, the extra argument and the skip rule of tasks that use a cache (`docs/wire.md`, "Cached
- * graphs").
+ * The function body, the extra argument and the skip rule of tasks that use a cache
+ * (`docs/internals/wire.md`, "Cached graphs").
  */
 
 /**

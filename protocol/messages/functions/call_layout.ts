@@ -1,6 +1,6 @@
 /**
  * Finds the user's own arguments among those that a task is sent with, without loading its function. Fusion,
- * caches and closures each add some (`docs/wire.md`, "Function bodies").
+ * caches and closures each add some (`docs/internals/wire.md`, "Function bodies").
  */
 
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";

@@ -1,6 +1,7 @@
 /**
  * Stop points: positions in a function's source at which a running task checks whether it must stop. They are
- * part of function bodies (`docs/wire.md`). The client finds them, and the worker inserts the checks.
+ * part of function bodies (`docs/internals/wire.md`). The client finds them, and the worker inserts the
+ * checks.
  */
 
 /** The kinds of code inserted at a stop point. */

@@ -1,4 +1,6 @@
-/** Reads the name of a serialized function, for logs and errors (`docs/wire.md`, "Function bodies"). */
+/**
+ * Reads the name of a serialized function, for logs and errors (`docs/internals/wire.md`, "Function bodies").
+ */
 
 import { shortName } from "../../../internal/short_names.ts";
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";

@@ -1,7 +1,7 @@
 /**
- * Encodes the steps of a fused task (`docs/wire.md`). Such a task has two arguments: the argument list of its
- * first step, and all further steps as one base64 string. Raw bytes would prevent the arguments from being
- * encoded as plain data or in the columnar format.
+ * Encodes the steps of a fused task (`docs/internals/wire.md`). Such a task has two arguments: the argument
+ * list of its first step, and all further steps as one base64 string. Raw bytes would prevent the arguments
+ * from being encoded as plain data or in the columnar format.
  */
 
 import { decodeMsgpack, encodeMsgpack } from "../../msgpack/msgpack.ts";

@@ -1,6 +1,6 @@
 /**
- * How a function uses its inputs, as declared in its body (`docs/wire.md`). This decides whether its tasks
- * need their own copies of the inputs.
+ * How a function uses its inputs, as declared in its body (`docs/internals/wire.md`). This decides whether
+ * its tasks need their own copies of the inputs.
  */
 
 /** The levels of {@linkcode Sharing}. Each includes the ones before it. */

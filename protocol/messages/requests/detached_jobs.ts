@@ -1,4 +1,4 @@
-/** Not in Dask: the requests that start a detached job's program on a worker (`docs/wire.md`). */
+/** Not in Dask: the requests that start a detached job's program on a worker (`docs/internals/wire.md`). */
 
 import type { JobId } from "../monitoring/jobs.ts";
 import {

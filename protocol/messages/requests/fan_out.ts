@@ -90,7 +90,10 @@ export function namesIn(value: unknown): readonly string[] {
   return Array.isArray(value) || value instanceof Set ? [...value].filter(isName) : [];
 }
 
-/** Parses a plugin's name, and the runtime of the workers that can run it (not in Dask; `docs/wire.md`). */
+/**
+ * Parses a plugin's name, and the runtime of the workers that can run it (not in Dask;
+ * `docs/internals/wire.md`).
+ */
 const named = (message: RawMessage): { readonly name: string; readonly runtime: Runtime } => ({
   name: checkName(message, "name"),
   runtime: message["runtime"] === "deno" ? "deno" : "python",

@@ -94,7 +94,10 @@ export function parseFeed(message: RawMessage): Feed {
   };
 }
 
-/** Parses the form that this package's clients send: a plain map instead of a pickle (`docs/wire.md`). */
+/**
+ * Parses the form that this package's clients send: a plain map instead of a pickle
+ * (`docs/internals/wire.md`).
+ */
 function ownProgress(setup: RawMessage): FeedSource {
   const keys = checkKeys({ op: "feed", ...setup }, "progress");
   return {

@@ -1,6 +1,6 @@
 /**
  * Not in Dask: the messages with which a worker joins by token and renews its certificates, an administrator
- * revokes it, and all roles learn whom to trust (`docs/wire.md`).
+ * revokes it, and all roles learn whom to trust (`docs/internals/wire.md`).
  */
 
 import {

@@ -1,4 +1,6 @@
-/** Not in Dask: the request for a failed task that a detached job has kept (`docs/debugging.md`). */
+/**
+ * Not in Dask: the request for a failed task that a detached job has kept (`docs/reference/debugging.md`).
+ */
 
 import {
   checkCount,

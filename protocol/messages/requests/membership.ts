@@ -89,7 +89,7 @@ export interface StreamStart {
   readonly pulse?: string;
   /**
    * Not in Dask: number of the last client message that the scheduler handled; 0 unless the client has
-   * reconnected. If present, the scheduler acknowledges messages (`docs/wire.md`).
+   * reconnected. If present, the scheduler acknowledges messages (`docs/internals/wire.md`).
    */
   readonly heard?: number;
   /** Not in Dask: `Scheduler-<uuid>`, which changes when a scheduler without a journal is restarted. */

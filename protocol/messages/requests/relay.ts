@@ -1,6 +1,6 @@
 /**
  * Not in Dask: the messages of the relay, through which the scheduler connects callers to workers that accept
- * no connections (`docs/wire.md`, "Relay").
+ * no connections (`docs/internals/wire.md`, "Relay").
  */
 
 import {

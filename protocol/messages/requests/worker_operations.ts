@@ -54,7 +54,7 @@ export interface GetLogs {
 export interface Run {
   /** Operation name. */
   readonly op: "run";
-  /** Not in Dask, which sends a pickle: the function's body (`docs/wire.md`). */
+  /** Not in Dask, which sends a pickle: the function's body (`docs/internals/wire.md`). */
   readonly body: Uint8Array;
   /** Serialized arguments of the function. */
   readonly args: TaskArguments;

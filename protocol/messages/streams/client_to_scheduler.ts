@@ -1,7 +1,7 @@
 /**
  * Stream messages from a client to the scheduler; the other direction is in `scheduler_to_client.ts`. The
  * fields follow Dask, except for graphs: Dask sends a pickled expression, and this package sends one row per
- * task (see `docs/wire.md`).
+ * task (see `docs/internals/wire.md`).
  */
 
 import type { Position } from "../functions/task_frames.ts";

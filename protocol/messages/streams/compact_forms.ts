@@ -1,6 +1,6 @@
 /**
  * Compact forms of the messages that are sent once per task. Only peers that both run this package use them;
- * see `docs/wire.md`.
+ * see `docs/internals/wire.md`.
  *
  * `read` must name every field of its message, so a new field does not compile until its form handles it:
  * either `write` writes it, or `fits` rejects the messages in which it differs from the constant in `read`.
@@ -162,7 +162,7 @@ const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
   read: (from) => ({ op: "release-worker-data", key: from.next(), stimulus_id: from.repeated() }),
 };
 
-/** All compact forms. Their order and their fields are part of the wire format (`docs/wire.md`). */
+/** All compact forms. Their order and their fields are part of the wire format (`docs/internals/wire.md`). */
 export const COMPACT_FORMS: CompactForms = new CompactForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
 );

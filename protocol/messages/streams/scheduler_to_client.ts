@@ -1,6 +1,7 @@
 /**
  * Stream messages from the scheduler to a client; the other direction is in `client_to_scheduler.ts`. The
- * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
+ * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/internals/wire.md` has their
+ * order.
  */
 
 import { parsePendingWork } from "../types/pending_work.ts";
@@ -84,7 +85,7 @@ export interface KeyInMemory {
   readonly type?: Uint8Array | null;
   /** Addresses of the workers that hold the result. Python's scheduler usually omits this field. */
   readonly workers?: readonly Address[];
-  /** The serialized result itself, if it is small and was just computed (see `docs/wire.md`). */
+  /** The serialized result itself, if it is small and was just computed (see `docs/internals/wire.md`). */
   readonly result?: Uint8Array | undefined;
   /** Not in Dask: size in bytes of a result that must be fetched, as measured by its worker. */
   readonly nbytes?: number | undefined;

@@ -1,6 +1,7 @@
 /**
  * Stream messages from the scheduler to a worker; the other direction is in `worker_to_scheduler.ts`. The
- * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
+ * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/internals/wire.md` has their
+ * order.
  */
 
 import { parseEndJobProgram } from "./detached_programs.ts";
@@ -251,7 +252,7 @@ export function isTaskOutputTopic(topic: string): boolean {
  * from Python workers; Deno workers get `recall-tasks`.
  *
  * The scheduler also sends this message with a key that belongs to no task, as a barrier. The worker's
- * response then shows that it has handled all earlier `free-keys` messages (`docs/wire.md`).
+ * response then shows that it has handled all earlier `free-keys` messages (`docs/internals/wire.md`).
  */
 export interface StealRequest {
   /** Operation name. */

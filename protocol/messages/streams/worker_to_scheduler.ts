@@ -1,6 +1,7 @@
 /**
  * Stream messages from a worker to the scheduler; the other direction is in `scheduler_to_worker.ts`. The
- * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/wire.md` has their order.
+ * fields follow Dask. This package's additions are marked "Not in Dask"; `docs/internals/wire.md` has their
+ * order.
  */
 
 import type { Serialized } from "../../msgpack/serialized.ts";

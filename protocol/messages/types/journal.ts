@@ -1,6 +1,6 @@
 /**
  * Not in Dask: what clients and workers need to continue after the restart of a scheduler that has a journal,
- * such as the ids with which clients repeat their requests (`docs/wire.md`).
+ * such as the ids with which clients repeat their requests (`docs/internals/wire.md`).
  */
 
 import { type ClientId, isInteger, isName, optional, type RawMessage } from "./field_validators.ts";

@@ -24,7 +24,7 @@ export const LOOSE_ANNOTATION = "allow_other_deno_workers";
 
 /** A task with the body of its function. */
 export interface PackedTask {
-  /** The function (`docs/wire.md`). */
+  /** The function (`docs/internals/wire.md`). */
   readonly body: Uint8Array;
   /** The serialized arguments. */
   readonly args: TaskArguments;

@@ -1,5 +1,6 @@
 /**
- * How a task names the range of parts that it takes of an input (`docs/wire.md`, "Results in parts").
+ * How a task names the range of parts that it takes of an input (`docs/internals/wire.md`, "Results in
+ * parts").
  *
  * The input stands in the arguments as the only property of an object, and the name of that property has the
  * range. So the range is the last step of the input's reference, and belongs to the task's definition in

@@ -1,6 +1,6 @@
 /**
  * Sequence numbers of a client's messages. The scheduler acknowledges them, so that the client knows which of
- * its messages a report reflects, and which to resend after a reconnect (`docs/wire.md`).
+ * its messages a report reflects, and which to resend after a reconnect (`docs/internals/wire.md`).
  */
 
 import { isInteger, optional, type RawMessage } from "./field_validators.ts";

@@ -1,7 +1,7 @@
 /**
  * Stores the function bodies that clients send. A body is kept while a task refers to it, or while a client
  * that sent it is connected and has not released it. A worker receives a body before the first task that uses
- * it (`docs/wire.md`, "Function bodies").
+ * it (`docs/internals/wire.md`, "Function bodies").
  */
 
 import { assertTask } from "../../../internal/assert.ts";
@@ -22,7 +22,7 @@ import type { StoredFacts } from "../../state/model/journal_facts.ts";
 export class FunctionBody {
   /** SHA-256 of the body. */
   readonly hash: FunctionHash;
-  /** The body, see `docs/wire.md`. */
+  /** The body, see `docs/internals/wire.md`. */
   readonly bytes: Uint8Array;
   /**
    * The labels that a journal of 0.3 has for the body, by the name in the keys. Later ones are the tasks'.

@@ -1,6 +1,6 @@
 /**
- * Assigns detached jobs to workers, and ends each job with its program (`docs/jobs.md`). A program is never
- * assigned again, so it can't run twice. Its code and environment never enter the state machine.
+ * Assigns detached jobs to workers, and ends each job with its program (`docs/operations/jobs.md`). A program
+ * is never assigned again, so it can't run twice. Its code and environment never enter the state machine.
  */
 
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";

@@ -1,6 +1,6 @@
 /**
  * Tells workers which programs are connected, so that they can replace the threads of those that have left
- * (`docs/wire.md`, "Programs"). A worker hears only of the programs whose tasks it gets.
+ * (`docs/internals/wire.md`, "Programs"). A worker hears only of the programs whose tasks it gets.
  */
 
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";

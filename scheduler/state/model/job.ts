@@ -1,4 +1,4 @@
-/** The scheduler's record of one job: a run of a program that submits tasks (`docs/jobs.md`). */
+/** The scheduler's record of one job: a run of a program that submits tasks (`docs/operations/jobs.md`). */
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import { shortened } from "../../../internal/shortened.ts";

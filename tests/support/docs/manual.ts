@@ -12,7 +12,7 @@ import { checkoutPackages } from "../../../tools/release/jsr_package.ts";
 import { startRegistry } from "../servers/jsr_registry.ts";
 import { type Block, blocksOf, isSelfContained, needsPython, Reader, withOwnDask } from "./markdown.ts";
 
-/** The section of `docs/cluster.md` that starts the cluster which all pages assume. */
+/** The section of `docs/operations/cluster.md` that starts the cluster which all pages assume. */
 const SET_UP = /^## A secure cluster\n.*?(?=^## )/ms;
 
 /** Returns the blocks of a page that are followed in order, on the example cluster. */
@@ -21,7 +21,9 @@ export function stepsOf(page: string): Block[] {
     .filter((block) => ["ts", "py", "sh", "output"].includes(block.language) && !isSelfContained(block));
 }
 
-/** The example cluster of `docs/cluster.md`, with a registry and a Deno cache that starts empty. */
+/**
+ * The example cluster of `docs/operations/cluster.md`, with a registry and a Deno cache that starts empty.
+ */
 export class ExampleCluster implements AsyncDisposable {
   readonly #folder: string;
   readonly #env: Readonly<Record<string, string>>;
@@ -50,9 +52,9 @@ export class ExampleCluster implements AsyncDisposable {
 
     await Deno.mkdir(`${folder}/cluster`);
     const reader = stack.use(new Reader(`${folder}/cluster`, env));
-    const [section = ""] = SET_UP.exec(await readPage("cluster.md")) ?? [];
+    const [section = ""] = SET_UP.exec(await readPage("operations/cluster.md")) ?? [];
     for (const block of blocksOf(section)) await reader.follow(withOwnDask(block));
-    assert(reader.address !== undefined, "docs/cluster.md did not start a scheduler");
+    assert(reader.address !== undefined, "docs/operations/cluster.md did not start a scheduler");
     return new ExampleCluster(folder, env, reader.address, stack.move());
   }
 

@@ -1,4 +1,4 @@
-/** The requests that belong to each row of the table of rights in `docs/security.md`. */
+/** The requests that belong to each row of the table of rights in `docs/operations/security.md`. */
 
 import { PAGE_FILES } from "../../../scheduler/http/page/file_names.ts";
 

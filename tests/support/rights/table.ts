@@ -1,4 +1,4 @@
-/** The table of rights in `docs/security.md`, and how a response compares with it. */
+/** The table of rights in `docs/operations/security.md`, and how a response compares with it. */
 
 import { assertEquals } from "@std/assert";
 import { ACTIONS, READ_PRIVATE, READ_RESULTS, REPLAY } from "./actions.ts";
@@ -11,7 +11,7 @@ export type Column = "Scheduler" | "TypeScript workers" | "Python workers";
 export const TABLE = readTable();
 
 function readTable(): Record<string, Record<Column, string[]>> {
-  const manual = Deno.readTextFileSync(new URL("../../../docs/security.md", import.meta.url));
+  const manual = Deno.readTextFileSync(new URL("../../../docs/operations/security.md", import.meta.url));
   const [head = [], , ...rows] = (/^\| Action \|.*\n(\|.*\n)+/m.exec(manual)?.[0] ?? "").trim().split("\n")
     .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
   const table = rows.map(([text = "", ...cells]) => [

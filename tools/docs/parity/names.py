@@ -1,4 +1,4 @@
-"""Prints the public names of Python's `distributed` as JSON: what `docs/parity.md` compares with."""
+"""Prints the public names of `distributed` as JSON: what `docs/reference/parity.md` compares with."""
 
 import inspect
 import json

@@ -1,7 +1,7 @@
 /**
  * Lists the recorded scenarios of `tests/vectors/scheduler-state.json` and `worker-state.json` in which this
- * package behaves differently from Dask. Tests replay the other scenarios exactly; `docs/parity.md` shows
- * these differences.
+ * package behaves differently from Dask. Tests replay the other scenarios exactly; `docs/reference/parity.md`
+ * shows these differences.
  */
 
 /** The fields of a recording that are compared after each step. */
@@ -9,7 +9,7 @@ export type Compared = "messages" | "transitions" | "after";
 
 /** A difference from Dask in one scenario. */
 export interface Difference {
-  /** File, line and function in Dask's source, in the version that `docs/parity.md` names. */
+  /** File, line and function in Dask's source, in the version that `docs/reference/parity.md` names. */
   readonly source: string;
   /** What Dask does. */
   readonly dask: string;

@@ -31,8 +31,8 @@ const LIBRARY_MODULES: ReadonlyMap<string, string> = new Map(
 const FETCH_MS = 15_000;
 
 /**
- * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/design.md`). The real
- * `@std/yaml` has no dependencies.
+ * The npm package that the vendored stand-in for `@std/yaml` depends on (`docs/internals/design.md`). The
+ * real `@std/yaml` has no dependencies.
  */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.4.2";
 
@@ -64,7 +64,7 @@ const HIDING_FLAGS = Deno.build.os === "windows"
   ? undefined
   : ["--config=/dev/null", "--node-modules-dir=auto"];
 
-/** Whether tasks can read more files than these permissions allow (`docs/executors.md`). */
+/** Whether tasks can read more files than these permissions allow (`docs/operations/executors.md`). */
 export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }

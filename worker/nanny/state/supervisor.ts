@@ -63,7 +63,9 @@ export interface SupervisorOptions {
   readonly hangSeconds: number;
 }
 
-/** Exit codes of a worker's process. All except `crashed` are documented in `docs/production.md`. */
+/**
+ * Exit codes of a worker's process. All except `crashed` are documented in `docs/operations/production.md`.
+ */
 export const ExitCode = { refused: 1, usage: 2, schedulerLost: 3, crashed: 4 } as const;
 /** Exit codes which mean that a restart would not help. */
 const FINAL_CODES: readonly number[] = [ExitCode.refused, ExitCode.usage, ExitCode.schedulerLost];

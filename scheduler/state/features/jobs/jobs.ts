@@ -1,6 +1,6 @@
 /**
  * Keeps a record of each job: opens it with the program's first task, counts its tasks, and ends it when the
- * program has ended and none of them is pending (`docs/jobs.md`).
+ * program has ended and none of them is pending (`docs/operations/jobs.md`).
  */
 
 import type { JobState, StepRows } from "../../../../protocol/messages/monitoring/jobs.ts";

@@ -1,4 +1,4 @@
-/** Emulates a Python client: neither end uses the extensions in `docs/wire.md`. */
+/** Emulates a Python client: neither end uses the extensions in `docs/internals/wire.md`. */
 
 import { isRecord } from "../../../../protocol/messages/types/field_validators.ts";
 import { isBatch } from "../../../../testing/world/trace_format.ts";

@@ -1,8 +1,8 @@
 /**
- * Runs functions that were sent with the values of their outer variables (`docs/wire.md`, "Function bodies").
- * Each task gets its own copy of the values, unless it may share them as it would share an input. A task that
- * has changed a value that the client captured automatically fails, because its program would expect to see
- * the change.
+ * Runs functions that were sent with the values of their outer variables (`docs/internals/wire.md`, "Function
+ * bodies"). Each task gets its own copy of the values, unless it may share them as it would share an input. A
+ * task that has changed a value that the client captured automatically fails, because its program would
+ * expect to see the change.
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";

@@ -81,7 +81,7 @@ export { FunctionLoadError };
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Decodes a function body (`docs/wire.md`), and returns the function.
+ * Decodes a function body (`docs/internals/wire.md`), and returns the function.
  *
  * @param checks The stop checks to insert into the source. Default: none.
  * @param place Hosts the actors that the function creates or calls. Default: this thread's host.

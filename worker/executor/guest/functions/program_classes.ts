@@ -1,6 +1,6 @@
 /**
- * Gives each task the classes that its program has registered (`docs/wire.md`, "Function bodies"). They are
- * loaded before the task's arguments are decoded.
+ * Gives each task the classes that its program has registered (`docs/internals/wire.md`, "Function bodies").
+ * They are loaded before the task's arguments are decoded.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
