@@ -57,6 +57,9 @@ type Places = number[];
 /** A packed payload: the index of its header, the number of tasks that use it, and its frame locations. */
 export type PackedValue = [header: number, uses: number, ...places: Places];
 
+/** Positions in a {@linkcode PackedValue}. */
+export const ValueField = { header: 0, uses: 1, firstPlace: 2, firstLength: 3 } as const;
+
 /** Optional fields of a packed task. */
 export interface PackedExtras {
   /** The program of this task and the following ones. Default: that of the task before, or `NO_PROGRAM`. */
@@ -106,6 +109,18 @@ export type PackedTask = [
   dependencies: readonly number[],
   extras?: PackedExtras,
 ];
+
+/** Positions in a {@linkcode PackedTask}. */
+export const TaskField = {
+  slot: 0,
+  key: 1,
+  function: 2,
+  place: 3,
+  length: 4,
+  references: 5,
+  dependencies: 6,
+  extras: 7,
+} as const;
 
 /**
  * A sparse array, indexed like a batch's `values`; JSON turns its holes into null. An object with numeric
@@ -179,6 +194,21 @@ export type PackedOutcome = [
   header: number,
   ...places: Places,
 ];
+
+/** Positions in a {@linkcode PackedOutcome}. */
+export const OutcomeField = {
+  slot: 0,
+  kind: 1,
+  start: 2,
+  stop: 3,
+  name: 4,
+  detail: 5,
+  deserialize: 6,
+  waited: 7,
+  serialize: 8,
+  header: 9,
+  firstPlace: 10,
+} as const;
 
 /**
  * The binary part of a batch. Between threads, each large frame has its own buffer, which is shared memory if
@@ -327,7 +357,7 @@ export function frameView(bytes: PackedBytes, place: number, length: number): Ui
 /** Returns the buffers of a payload's frames that are outside the arena. */
 export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBufferLike[] {
   const buffers: ArrayBufferLike[] = [];
-  for (let i = 2; i < row.length; i += 2) {
+  for (let i = ValueField.firstPlace; i < row.length; i += 2) {
     const place = row[i] as number;
     if (place < 0) buffers.push(bufferAt(bytes, place));
   }

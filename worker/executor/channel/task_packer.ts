@@ -14,6 +14,7 @@ import type { RunTasks } from "./messages.ts";
 import {
   Copied,
   isSuccess,
+  OutcomeField,
   OutcomeKind,
   type PackedBytes,
   type PackedExtras,
@@ -24,7 +25,9 @@ import {
   type PackedValue,
   Packer,
   REUSED_BYTES_MIN,
+  TaskField,
   unpackPayload,
+  ValueField,
 } from "./batch_format.ts";
 import { taskKeyOf } from "../../../protocol/messages/types/part_ranges.ts";
 
@@ -114,11 +117,11 @@ export class TaskPacker<Large> {
       let index = isTiny ? undefined : valueIndex.get(payload);
       if (index === undefined) {
         const value: PackedValue = [0, 0];
-        value[0] = packer.payload(payload, value);
+        value[ValueField.header] = packer.payload(payload, value);
         index = values.push(value) - 1;
         if (!isTiny) valueIndex.set(payload, index);
       }
-      (values[index] as PackedValue)[1]++;
+      (values[index] as PackedValue)[ValueField.uses]++;
       if (payload.nbytes >= REUSED_BYTES_MIN) {
         const number = this.#numbers.get(payload);
         if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
@@ -161,7 +164,12 @@ export class TaskPacker<Large> {
       const { program = NO_PROGRAM } = request;
       if (program !== this.#program) {
         const departed = this.#admit(program, programs);
-        task[7] = { ...task[7], program: this.#program = program, ...departed.length > 0 && { departed } };
+        this.#program = program;
+        task[TaskField.extras] = {
+          ...task[TaskField.extras],
+          program,
+          ...departed.length > 0 && { departed },
+        };
       }
       tasks.push(task);
     }
@@ -220,31 +228,33 @@ export function unpackOutcome(
   thread: number,
   files?: FilePayload,
 ): ExecutionOutcome { // hot: per task
-  if (row[1] === OutcomeKind.rescheduled) {
-    const skipped = row[5] === "" ? undefined : row[5].split(",").map(Number).filter(isSize);
+  if (row[OutcomeField.kind] === OutcomeKind.rescheduled) {
+    const skipped = row[OutcomeField.detail] === ""
+      ? undefined
+      : row[OutcomeField.detail].split(",").map(Number).filter(isSize);
     return { kind: "rescheduled", key, runId, ...skipped && { skipped } };
   }
-  if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
+  if (row[OutcomeField.kind] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
   const payload = files
     ? new Serialized(files.header, [])
-    : unpackPayload(bytes, row[9], row, 10, Copied.small);
-  const start = (timeOrigin + row[2] / 1000) / 1000;
-  const stop = (timeOrigin + row[3] / 1000) / 1000;
-  if (isSuccess(row[1])) {
+    : unpackPayload(bytes, row[OutcomeField.header], row, OutcomeField.firstPlace, Copied.small);
+  const start = (timeOrigin + row[OutcomeField.start] / 1000) / 1000;
+  const stop = (timeOrigin + row[OutcomeField.stop] / 1000) / 1000;
+  if (isSuccess(row[OutcomeField.kind])) {
     return {
       kind: "success",
       key,
       runId,
       result: payload,
       files,
-      isSelfContained: row[1] === OutcomeKind.selfContained,
-      isCacheHit: row[1] === OutcomeKind.cacheHit,
-      typename: row[4],
+      isSelfContained: row[OutcomeField.kind] === OutcomeKind.selfContained,
+      isCacheHit: row[OutcomeField.kind] === OutcomeKind.cacheHit,
+      typename: row[OutcomeField.name],
       start,
       stop,
-      deserialize: row[6] / 1e6,
-      waited: row[7] / 1e6,
-      serialize: row[8] / 1e6,
+      deserialize: row[OutcomeField.deserialize] / 1e6,
+      waited: row[OutcomeField.waited] / 1e6,
+      serialize: row[OutcomeField.serialize] / 1e6,
       thread,
     };
   }
@@ -253,8 +263,8 @@ export function unpackOutcome(
     key,
     runId,
     error: payload,
-    exceptionText: row[4],
-    tracebackText: row[5],
+    exceptionText: row[OutcomeField.name],
+    tracebackText: row[OutcomeField.detail],
     start,
     stop,
     thread,

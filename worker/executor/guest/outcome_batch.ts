@@ -5,7 +5,7 @@ import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { type SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import type { TaskRun } from "./task/task_run.ts";
 import type { ThreadReport } from "../channel/messages.ts";
-import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
+import { OutcomeField, OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
 import { packResultFrames } from "../channel/packed_files.ts";
 import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
@@ -114,7 +114,7 @@ export class OutcomeBatch<Large> {
       Math.round(serialize * 1000),
       0,
     ];
-    row[9] = payload instanceof FilePayload
+    row[OutcomeField.header] = payload instanceof FilePayload
       ? this.#packer.header(payload)
       : this.#packer.payload(payload, row);
     if (this.#rows.length === 0) this.#since = stop;

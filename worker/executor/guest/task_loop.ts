@@ -30,7 +30,13 @@ import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./io_pauses.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
-import { frameView, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/batch_format.ts";
+import {
+  frameView,
+  OutcomeKind,
+  type PackedTask,
+  type PackedTasks,
+  TaskField,
+} from "../channel/batch_format.ts";
 import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import type { WorkTracker } from "./pending_work/work_tracker.ts";
 import { RunSpans } from "./task/run_spans.ts";
@@ -228,11 +234,10 @@ export class TaskLoop<Large> {
     const loaded = functions.map((hash) => this.#functions.get(hash));
     for (let i = 0; i < tasks.length; i++) { // hot: per task
       const task = tasks[i] as PackedTask;
-      task[7]?.departed?.forEach((id) => programs.delete(id));
-      const program = programOf(this.#lastReceived = task[7]?.program ?? this.#lastReceived);
-      this.#queue.push(
-        new TaskRun(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch, program),
-      );
+      const extras = task[TaskField.extras], fn = task[TaskField.function];
+      extras?.departed?.forEach((id) => programs.delete(id));
+      const program = programOf(this.#lastReceived = extras?.program ?? this.#lastReceived);
+      this.#queue.push(new TaskRun(task, functions[fn] as FunctionHash, loaded[fn], batch, program));
     }
   }
 

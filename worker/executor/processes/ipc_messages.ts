@@ -15,7 +15,7 @@ import { parsePendingWork } from "../../../protocol/messages/types/pending_work.
 import { parseTaskReport } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
-import { isSuccess, OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
+import { isSuccess, OutcomeField, OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { CacheUpdate, KeptFrames, PipedFrames } from "./frame_cache.ts";
 import { encodeIpcMessage, IpcKind, type IpcMessage, type Piece, recordOf } from "./ipc_framing.ts";
@@ -295,12 +295,16 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
   check(Array.isArray(rows));
   for (let i = 0; i < rows.length; i++) { // hot: per task
     const row: unknown = rows[i];
-    check(Array.isArray(row) && isString(row[4]) && isString(row[5]));
-    check(row[1] !== OutcomeKind.declined); // only threads can decline a task
-    check(row[1] !== OutcomeKind.selfContained); // processes get no spare buffers
-    check(!isSuccess(row[1]) || isName(row[4]));
-    for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);
-    for (let at = 10; at < row.length; at += 2) check(isInteger(row[at]) && isInteger(row[at + 1]));
+    check(Array.isArray(row) && isString(row[OutcomeField.name]) && isString(row[OutcomeField.detail]));
+    check(row[OutcomeField.kind] !== OutcomeKind.declined); // only threads can decline a task
+    check(row[OutcomeField.kind] !== OutcomeKind.selfContained); // processes get no spare buffers
+    check(!isSuccess(row[OutcomeField.kind]) || isName(row[OutcomeField.name]));
+    for (let at = 0; at < row.length; at++) {
+      check(typeof row[at] === "number" || at === OutcomeField.name || at === OutcomeField.detail);
+    }
+    for (let at = OutcomeField.firstPlace; at < row.length; at += 2) {
+      check(isInteger(row[at]) && isInteger(row[at + 1]));
+    }
   }
   return rows as readonly PackedOutcome[];
 }

@@ -8,6 +8,7 @@ import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import {
   headerAt,
   isSuccess,
+  OutcomeField,
   OutcomeKind,
   type PackedBytes,
   type PackedOutcome,
@@ -108,18 +109,22 @@ export abstract class GuestHandle<Large> {
     const zeroTime = timeOrigin() + this.zeroAt;
     for (let i = 0; i < rows.length; i++) { // hot: per task
       const row = rows[i] as PackedOutcome;
-      const task = row[1] === OutcomeKind.skipped ? undefined : runner.inSlot(row[0]);
-      const files = isSuccess(row[1]) && row[5] !== "" ? this.#filesOf(row, bytes) : undefined;
+      const task = row[OutcomeField.kind] === OutcomeKind.skipped
+        ? undefined
+        : runner.inSlot(row[OutcomeField.slot]);
+      const files = isSuccess(row[OutcomeField.kind]) && row[OutcomeField.detail] !== ""
+        ? this.#filesOf(row, bytes)
+        : undefined;
       batch.outcomes.push(task && unpackOutcome(task.request, row, bytes, zeroTime, runner.number, files));
-      batch.slots.push(row[0]);
+      batch.slots.push(row[OutcomeField.slot]);
     }
   }
 
   #filesOf(row: PackedOutcome, bytes: PackedBytes): FilePayload {
     if (this.folder === undefined) throw new TypeError("Malformed batch: a result can't have files here");
-    const frames = this.folder.framesOf(row[5]);
+    const frames = this.folder.framesOf(row[OutcomeField.detail]);
     const length = frames.length === 1 ? frames[0]?.byteLength : undefined;
-    return new FilePayload(headerAt(bytes, row[9], length), frames);
+    return new FilePayload(headerAt(bytes, row[OutcomeField.header], length), frames);
   }
 
   /** Passes outcomes to the supervisor, which reports those that are still wanted. */

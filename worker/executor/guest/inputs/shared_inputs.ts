@@ -22,7 +22,7 @@ import { measureInput } from "./input_size.ts";
 import type { TaskRun } from "../task/task_run.ts";
 import type { CapturedValues } from "../functions/closure_function.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
-import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
+import { REUSED_BYTES_MIN, TaskField } from "../../channel/batch_format.ts";
 import { RepeatedDecodeWarning } from "./repeated_decode_warning.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 
@@ -213,7 +213,7 @@ export class SharedInputs {
 
 /** Returns a test for the cache keys that belong to the inputs of a task. */
 function keysOfInputs({ task, batch }: TaskRun): (key: number) => boolean {
-  const numbers = new Set(task[6].map((index) => batch.reused.at(index)));
+  const numbers = new Set(task[TaskField.dependencies].map((index) => batch.reused.at(index)));
   return (key) => numbers.has(Math.floor(key / KEYS_PER_PAYLOAD));
 }
 

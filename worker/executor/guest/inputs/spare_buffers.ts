@@ -13,8 +13,8 @@ import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format
  * Each call returns the same buffers, so only one caller may write to them: `shareString` if the result is a
  * large string, and otherwise `intoSpares`.
  */
-export function sparesOf({ task, batch }: TaskRun): Uint8Array[] | undefined { // hot: per task
-  const places = task.length > 7 ? task[7]?.spares : undefined;
+export function sparesOf({ extras, batch }: TaskRun): Uint8Array[] | undefined { // hot: per task
+  const places = extras?.spares;
   return places === undefined ? undefined : buffersAt(batch.bytes, places);
 }
 

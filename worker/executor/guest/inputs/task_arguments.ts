@@ -32,7 +32,9 @@ import {
   type PackedValue,
   PLAIN,
   REUSED_BYTES_MIN,
+  TaskField,
   unpackPayload,
+  ValueField,
 } from "../../channel/batch_format.ts";
 import { placeCarried, placeInputs } from "../../substitute_dependencies.ts";
 import type { ThreadGovernor } from "../memory/thread_governor.ts";
@@ -76,7 +78,10 @@ export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] {
   let hasActor = false;
   const args = deserializeArguments(given, actorAt && ((address) => (hasActor = true, actorAt(address))));
   const carried = extras?.carried;
-  if (carried !== undefined) placeCarried(args, [frameView(batch.bytes, carried[0], carried[1]), carried[2]]);
+  if (carried !== undefined) {
+    const [place, length, paths] = carried;
+    placeCarried(args, [frameView(batch.bytes, place, length), paths]);
+  }
   if (references.length === 0) return args;
   let use: InputUse | undefined; // only large inputs need it
   placeInputs(args, references, (position, isRepeat) => {
@@ -89,7 +94,8 @@ export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] {
     const row = valueAt(batch, index);
     const inFiles = batch.files?.at(index);
     if (inFiles) return decodeFromFiles(run, row, inFiles, governor);
-    const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
+    const isSmall = row.length === ValueField.firstLength + 1 && // most have one frame
+      (row[ValueField.firstLength] as number) < REUSED_BYTES_MIN;
     if (isSmall) return decodeOwn(batch, row, isRepeat);
     use ??= inputs.useFor(inputUseOfFunction(functionOf(run)), hasActor);
     const hasViews = use.sharing === "memory" && claimViews(run, position, row, inputs.validates);
@@ -114,14 +120,18 @@ function decodeFromFiles(
 ): unknown {
   const { batch, task } = run;
   const frames = packed.map(unpackInputFrame);
-  const header = batch.bytes.headers[row[0]];
+  const header = batch.bytes.headers[row[ValueField.header]];
   if (header?.["serializer"] === PARTS_SERIALIZER) return partsFromFrames(header, frames);
   governor.makeRoom(run, sizeOf(row), () => {
-    const totalBytes = sum(task[6], (index) => sizeOf(valueAt(batch, index)));
+    const totalBytes = sum(task[TaskField.dependencies], (index) => sizeOf(valueAt(batch, index)));
     return { text: `it needs its own copy of ${bytesText(totalBytes)} of inputs`, totalBytes };
   });
   const buffers = frames.map((frame) => frame.readInto(new Uint8Array(frame.byteLength)).buffer);
-  const own: PackedValue = [row[0], 1, ...frames.flatMap(({ byteLength }, i) => [-1 - i, byteLength])];
+  const own: PackedValue = [
+    row[ValueField.header],
+    1,
+    ...frames.flatMap(({ byteLength }, i) => [-1 - i, byteLength]),
+  ];
   return decodeOwn({ ...batch, bytes: { ...batch.bytes, buffers } }, own, false);
 }
 
@@ -129,11 +139,12 @@ function decodeFromFiles(
 function makeRoomFor(run: TaskRun, row: PackedValue, governor: ThreadGovernor): void {
   const { batch, task } = run;
   // The last task that uses a payload takes the buffers that the thread owns, without a copy.
-  const isTaken = row[1] === 1 && row[0] !== PLAIN && row[0] !== JAVASCRIPT &&
+  const header = row[ValueField.header];
+  const isTaken = row[ValueField.uses] === 1 && header !== PLAIN && header !== JAVASCRIPT &&
     !largeFramesOf(batch.bytes, row).some(isShared);
   governor.makeRoom(run, isTaken ? 0 : sizeOf(row), () => {
-    const rows = [...task[6], ...task[4] < 0 ? [task[3]] : []].map((index) => valueAt(batch, index));
-    const nbytes = sum(rows, sizeOf);
+    const args = task[TaskField.length] < 0 ? [task[TaskField.place]] : [];
+    const nbytes = sum([...task[TaskField.dependencies], ...args], (index) => sizeOf(valueAt(batch, index)));
     const text = `it needs its own copy of ${bytesText(nbytes)} of inputs and arguments`;
     return { text, totalBytes: 2 * nbytes };
   });
@@ -141,7 +152,7 @@ function makeRoomFor(run: TaskRun, row: PackedValue, governor: ThreadGovernor): 
 
 function sizeOf(row: PackedValue): number {
   let nbytes = 0;
-  for (let i = 3; i < row.length; i += 2) nbytes += row[i] as number;
+  for (let i = ValueField.firstLength; i < row.length; i += 2) nbytes += row[i] as number;
   return nbytes;
 }
 
@@ -152,7 +163,7 @@ function valueAt(batch: Batch, index: number): PackedValue {
 }
 
 function unpack(batch: Batch, row: PackedValue, copied: typeof Copied[keyof typeof Copied]): Serialized {
-  return unpackPayload(batch.bytes, row[0], row, 2, copied);
+  return unpackPayload(batch.bytes, row[ValueField.header], row, ValueField.firstPlace, copied);
 }
 
 /**
@@ -160,7 +171,7 @@ function unpack(batch: Batch, row: PackedValue, copied: typeof Copied[keyof type
  * its frames; earlier ones get copies.
  */
 function unpackOwn(batch: Batch, row: PackedValue): Serialized {
-  return unpack(batch, row, --row[1] === 0 ? Copied.shared : Copied.all);
+  return unpack(batch, row, --row[ValueField.uses] === 0 ? Copied.shared : Copied.all);
 }
 
 /**
@@ -172,7 +183,9 @@ function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown {
     return deserializeValue(isRepeat ? unpack(batch, row, Copied.all) : unpackOwn(batch, row));
   }
   const frame = firstFrame(batch, row);
-  return row[0] === PLAIN ? largeAsciiIn(frame) ?? deserializeFrame(frame) : decodeColumns(frame);
+  return row[ValueField.header] === PLAIN
+    ? largeAsciiIn(frame) ?? deserializeFrame(frame)
+    : decodeColumns(frame);
 }
 
 /**
@@ -180,11 +193,12 @@ function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown {
  * so its frame can be read in place, without a copy.
  */
 function isPlainOrColumns(batch: Batch, row: PackedValue): boolean { // hot: per input
-  return row[0] === PLAIN || (row[0] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
+  return row[ValueField.header] === PLAIN ||
+    (row[ValueField.header] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
 }
 
 function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: per input
-  return frameView(bytes, row[2] as number, row[3] as number);
+  return frameView(bytes, row[ValueField.firstPlace] as number, row[ValueField.firstLength] as number);
 }
 
 /**
@@ -216,7 +230,7 @@ function checksumOf(buffer: ArrayBufferLike): number {
 export function checkViewed({ key, viewed, task }: TaskRun): void {
   for (const [buffer, { position, checksum }] of viewed ?? []) {
     if (checksumOf(buffer) === checksum) continue;
-    const [, argument] = task[5].find((reference) => reference[0] === position) ?? [];
+    const [, argument] = task[TaskField.references].find(([dependency]) => dependency === position) ?? [];
     throw new Error(
       `Task "${key}" has changed its input in args[${argument}], which is shared with other tasks: ` +
         `please report this bug`,

@@ -27,7 +27,7 @@ export class RunSpans {
 
   /** Wraps a task's function in a span, if the task is part of a trace. */
   around(run: TaskRun, fn: TaskFunction): TaskFunction {
-    const traceparent = run.task[7]?.traceparent;
+    const traceparent = run.extras?.traceparent;
     if (traceparent === undefined) return fn;
     return (...args) => {
       const attributes = { "dask.task.key": run.key };

@@ -9,7 +9,14 @@ import type { CurrentTask } from "../../current_task.ts";
 import { passOnWait } from "../../retry_after.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import type { FrameFile } from "../../../../runtime/memory/file_frames.ts";
-import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
+import {
+  type PackedBytes,
+  type PackedExtras,
+  type PackedTask,
+  type PackedTasks,
+  type PackedValue,
+  TaskField,
+} from "../../channel/batch_format.ts";
 import { type Slots, StopRequest } from "../../channel/slots.ts";
 import type { TaskSettings } from "../../task_settings.ts";
 import { cancelledError, timeoutError } from "../../stopped_task_errors.ts";
@@ -111,8 +118,8 @@ export class TaskRun {
     program: Program,
   ) {
     this.program = program;
-    this.slot = task[0];
-    this.key = task[1];
+    this.slot = task[TaskField.slot];
+    this.key = task[TaskField.key];
     this.fn = fn;
     this.hash = hash;
     this.task = task;
@@ -138,24 +145,29 @@ export class TaskRun {
     return !this.isEnded && this.clientEnd?.isSpared !== true;
   }
 
+  /** The task's optional fields, if it has any. */
+  get extras(): PackedExtras | undefined { // hot: per task
+    return this.task.length > TaskField.extras ? this.task[TaskField.extras] : undefined;
+  }
+
   /** Whether the task may start again if its outcome is lost. */
   get mayRerun(): boolean {
-    return this.task[7]?.rerun !== false;
+    return this.extras?.rerun !== false;
   }
 
   /** Whether the task must run alone, because it is suspected of a crash. */
   get isAlone(): boolean {
-    return this.task[7]?.alone === true;
+    return this.extras?.alone === true;
   }
 
   /** Key of the task that must run directly before this one; see `ExecutionRequest.after`. */
   get after(): Key | undefined {
-    return this.task[7]?.after;
+    return this.extras?.after;
   }
 
   /** Time-out in milliseconds. */
   get timeout(): number {
-    return this.task[7]?.timeout ?? Infinity;
+    return this.extras?.timeout ?? Infinity;
   }
 
   /** Returns the error that stops this task. Every call returns the same object. */
@@ -189,7 +201,7 @@ export class TaskInfo implements CurrentTask, CachedTaskInfo {
   }
 
   get attempt(): number {
-    return this.#run.task[7]?.attempt ?? 1;
+    return this.#run.extras?.attempt ?? 1;
   }
 
   get retryAfter(): CurrentTask["retryAfter"] {
@@ -197,7 +209,7 @@ export class TaskInfo implements CurrentTask, CachedTaskInfo {
   }
 
   get skipRule(): SkipRule | undefined {
-    return this.#run.task[7]?.skipRule;
+    return this.#run.extras?.skipRule;
   }
 
   noteCacheHit(): void {
