@@ -25,9 +25,9 @@ export {
   type ShuffleOptions,
   type SortKey,
   type SortOptions,
-} from "./bag/bag.ts";
-export type { BatchOptions, StepOptions } from "./bag/step_options.ts";
-export type { FailedRow } from "./collection/failed_rows.ts";
+} from "./collections/bag/bag.ts";
+export type { BatchOptions, StepOptions } from "./collections/bag/step_options.ts";
+export type { FailedRow } from "./collections/common/failed_rows.ts";
 export type {
   Columns,
   ColumnType,
@@ -41,10 +41,14 @@ export type {
   WriteOptions,
   WriteParquetOptions,
   WriteTextOptions,
-} from "./formats/common/format.ts";
-export type { ParquetColumns, ParquetRow, ParquetType } from "./formats/common/parquet_columns.ts";
-export type { JobOptions, SkippedRows } from "./collection/job.ts";
-export type { Written } from "./collection/output.ts";
+} from "./collections/formats/common/format.ts";
+export type {
+  ParquetColumns,
+  ParquetRow,
+  ParquetType,
+} from "./collections/formats/common/parquet_columns.ts";
+export type { JobOptions, SkippedRows } from "./collections/common/job.ts";
+export type { Written } from "./collections/common/output.ts";
 export {
   from,
   type FromOptions,
@@ -54,5 +58,5 @@ export {
   readNdjson,
   readParquet,
   readText,
-} from "./bag/sources.ts";
+} from "./collections/bag/sources.ts";
 export type { HttpOptions, S3Options, StorageOptions } from "./storage/backend.ts";

@@ -17,10 +17,10 @@
  * @module
  */
 
-export type { IterateOptions } from "./bag/bag.ts";
-export type { Paths } from "./bag/sources.ts";
-export type { JobOptions, SkippedRows } from "./collection/job.ts";
-export type { Written } from "./collection/output.ts";
+export type { IterateOptions } from "./collections/bag/bag.ts";
+export type { Paths } from "./collections/bag/sources.ts";
+export type { JobOptions, SkippedRows } from "./collections/common/job.ts";
+export type { Written } from "./collections/common/output.ts";
 export type {
   InferOptions,
   ReadOptions,
@@ -28,10 +28,10 @@ export type {
   WriteCsvOptions,
   WriteOptions,
   WriteTextOptions,
-} from "./formats/common/format.ts";
-export type { ParquetColumns, ParquetType } from "./formats/common/parquet_columns.ts";
-export type { Expressions, JoinKeys, Key, SortOrder } from "./table/arguments.ts";
-export { fromRows } from "./table/from_rows.ts";
+} from "./collections/formats/common/format.ts";
+export type { ParquetColumns, ParquetType } from "./collections/formats/common/parquet_columns.ts";
+export type { Expressions, JoinKeys, Key, SortOrder } from "./collections/table/planning/arguments.ts";
+export { fromRows } from "./collections/table/from_rows.ts";
 export type {
   AsofOptions,
   DistinctOptions,
@@ -44,8 +44,8 @@ export type {
   SetOptions,
   SortOptions,
   UnpivotOptions,
-} from "./table/options.ts";
-export type { ColumnOf, Columns } from "./table/columnar.ts";
+} from "./collections/table/planning/options.ts";
+export type { ColumnOf, Columns } from "./collections/table/output/columnar.ts";
 export {
   fromBag,
   readCsv,
@@ -54,8 +54,8 @@ export {
   type ReadNdjsonOptions,
   readParquet,
   type ReadParquetOptions,
-} from "./table/sources.ts";
-export { query } from "./table/query.ts";
+} from "./collections/table/sources.ts";
+export { query } from "./collections/table/query.ts";
 export {
   column,
   decimal,
@@ -65,8 +65,8 @@ export {
   type SqlScalar,
   type SqlTable,
   type SqlValue,
-} from "./table/sql.ts";
-export type { ColumnStatistics } from "./table/summaries.ts";
-export type { Row } from "./table/row_types.ts";
-export { type PersistedTable, Table } from "./table/table.ts";
-export type { Direction, JoinKind } from "./table/tasks/common/contract.ts";
+} from "./collections/table/planning/sql.ts";
+export type { ColumnStatistics } from "./collections/table/planning/summaries.ts";
+export type { Row } from "./collections/table/row_types.ts";
+export { type PersistedTable, Table } from "./collections/table/table.ts";
+export type { Direction, JoinKind } from "./collections/table/tasks/common/contract.ts";

@@ -130,7 +130,7 @@ const start = performance.now();
 await runHalf(0); // fills the caches to their limits
 const subjects = [
   await subject("scheduler", await inspect(cluster.scheduler), [
-    ["scheduler/state/model/task_state.ts", "TaskState"],
+    ["scheduler/state/model/records/task_state.ts", "TaskState"],
     ["protocol/msgpack/serialized.ts", "Serialized", ERRORS_KEPT],
   ]),
   ...await Promise.all(

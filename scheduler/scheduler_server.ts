@@ -75,7 +75,7 @@ import { replaceSilent } from "./handlers/restart.ts";
 import { JobAccess } from "./streams/job_access.ts";
 import { Streams } from "./streams/streams.ts";
 import { WorkerMachines } from "./streams/worker_machines.ts";
-import type { WorkerDescription } from "./state/model/worker_state.ts";
+import type { WorkerDescription } from "./state/model/records/worker_state.ts";
 import { journalInconsistent } from "./journal/errors.ts";
 import type { ClusterTokens } from "./join/certificate_requests.ts";
 import { Joining } from "./join/joining.ts";

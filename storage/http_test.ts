@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { sourceOf } from "../formats/options.ts";
+import { sourceOf } from "../collections/formats/options.ts";
 import { readRows } from "../tests/support/files/files.ts";
 import { FileChangedError, type FileInfo, Storage, StorageError } from "./storage.ts";
 

@@ -26,25 +26,46 @@ const worker = ["worker", "worker/nanny/state", "worker/state", "worker/executor
 const launcher = ["launcher", "launcher/state", ...scheduler, ...worker];
 const client = ["client", "client/state", ...launcher];
 const deploy = ["deploy", ...client];
-const collectionTasks = ["collection/tasks", "formats", "worker/executor", ...runtime];
-const collection = ["collection", ...collectionTasks, ...client];
+const collectionTasks = ["collections/common/tasks", "collections/formats", "worker/executor", ...runtime];
+const collection = ["collections/common", ...collectionTasks, ...client];
 
 /** The layer table of `docs/internals/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
     {
       folder: ".",
-      imports: ["table", "table/tasks", "bag", "collection", "formats", "cli", "testing", ...deploy],
+      imports: [
+        "collections/table",
+        "collections/table/tasks",
+        "collections/bag",
+        "collections/common",
+        "collections/formats",
+        "cli",
+        "testing",
+        ...deploy,
+      ],
     },
-    { folder: "cli", imports: ["table", "table/tasks", "collection", "formats", ...deploy] },
+    {
+      folder: "cli",
+      imports: [
+        "collections/table",
+        "collections/table/tasks",
+        "collections/common",
+        "collections/formats",
+        ...deploy,
+      ],
+    },
     { folder: "testing", imports: deploy },
-    { folder: "table", imports: ["table/tasks", "bag", "bag/tasks", ...collection] },
-    { folder: "table/tasks", imports: ["worker", ...collectionTasks] },
-    { folder: "bag", imports: ["bag/tasks", ...collection] },
-    { folder: "bag/tasks", imports: collectionTasks },
-    { folder: "collection", imports: collection },
-    { folder: "collection/tasks", imports: collectionTasks },
-    { folder: "formats", imports: runtime },
+    {
+      folder: "collections/table",
+      imports: ["collections/table/tasks", "collections/bag", "collections/bag/tasks", ...collection],
+    },
+    { folder: "collections/table/tasks", imports: ["worker", ...collectionTasks] },
+    { folder: "collections/bag", imports: ["collections/bag/tasks", ...collection] },
+    { folder: "collections/bag/tasks", imports: collectionTasks },
+    { folder: "collections/common", imports: collection },
+    { folder: "collections/common/tasks", imports: collectionTasks },
+    { folder: "collections/formats", imports: runtime },
     { folder: "deploy", imports: client },
     { folder: "client", imports: ["client/state", "launcher", ...comm] },
     { folder: "client/state", imports: protocol, pure: true },
@@ -80,7 +101,7 @@ const rules: Rules = {
     "runtime/memory/scratch_directory.ts",
     "runtime/processes",
     "scheduler",
-    "table/tasks/engine",
+    "collections/table/tasks/engine",
     "testing",
     "worker",
     "cli/certs/certificate_folder.ts",

@@ -9,7 +9,7 @@
  */
 
 import { silenceLogs } from "../runtime/config/logging.ts";
-import { overrideLimits } from "../table/limits.ts";
+import { overrideLimits } from "../collections/table/graph/limits.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { Folder } from "../tests/support/files/files.ts";
 import { writeAwkwardTables } from "../tests/support/table/awkward_tables.ts";

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { wholeNumber } from "../../cli/flags/flags.ts";
 import { Client } from "../../mod.ts";
 import { readCsv, readNdjson, readParquet, type Row, type Table } from "../../table.ts";
-import { DUCKDB } from "../../table/tasks/engine/duckdb.ts";
+import { DUCKDB } from "../../collections/table/tasks/engine/duckdb.ts";
 import { assertSameRows, openReference } from "../../tests/support/table/reference.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";

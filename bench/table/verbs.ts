@@ -5,7 +5,7 @@
 
 import type { Submitter } from "../../client/client.ts";
 import { fromRows, readParquet, type Row, type Table } from "../../table.ts";
-import { loadFlechette } from "../../table/tasks/engine/flechette.ts";
+import { loadFlechette } from "../../collections/table/tasks/engine/flechette.ts";
 import { loggedBy } from "../../tests/support/table/logged.ts";
 import type { Reference } from "../../tests/support/table/reference.ts";
 

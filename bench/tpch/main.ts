@@ -10,7 +10,7 @@
  */
 
 import { choiceFrom, durationMs, UsageError, wholeNumber } from "../../cli/flags/flags.ts";
-import { DUCKDB } from "../../table/tasks/engine/duckdb.ts";
+import { DUCKDB } from "../../collections/table/tasks/engine/duckdb.ts";
 import { toolFlags } from "../../tools/common/flags.ts";
 import { printLine } from "../../tools/common/run.ts";
 import { writeHeadlines } from "../headlines.ts";

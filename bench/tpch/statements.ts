@@ -6,7 +6,7 @@ import { sum } from "../../internal/sum.ts";
 import { Client } from "../../mod.ts";
 import { decodeEntry } from "../../scheduler/driver/recording_format.ts";
 import { query, readParquet, type Row } from "../../table.ts";
-import { overrideLimits } from "../../table/limits.ts";
+import { overrideLimits } from "../../collections/table/graph/limits.ts";
 import { cpuSeconds, family } from "../../tests/support/cpu.ts";
 import { openReference } from "../../tests/support/table/reference.ts";
 import { tpcBenchmark } from "../../tests/support/table/tpc.ts";

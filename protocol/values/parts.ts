@@ -22,7 +22,7 @@ export interface PartSize {
 /** The parts from `start` up to, but not including, `end`. */
 export type PartRange = readonly [start: number, end: number];
 
-/** Encoded rows. Task code makes and reads them with `collection/tasks/parts.ts`. */
+/** Encoded rows. Task code makes and reads them with `collections/common/tasks/parts.ts`. */
 export interface Part extends PartSize {
   /** The bytes, or what reads them from a file. */
   readonly frame: Uint8Array | SlicedFrame;

@@ -7,7 +7,7 @@ import type {
   WorkerIdentity,
 } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
-import type { WorkerDescription } from "../state/model/worker_state.ts";
+import type { WorkerDescription } from "../state/model/records/worker_state.ts";
 
 /** The parts of a scheduler's identity that its state machine does not hold. */
 export interface SchedulerInfo {

@@ -70,7 +70,7 @@ import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/features/retirement/workers_to_close.ts";
 import type { RetireOptions } from "../state/model/stimulus.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
-import type { WorkerDescription } from "../state/model/worker_state.ts";
+import type { WorkerDescription } from "../state/model/records/worker_state.ts";
 import { SHARED_REQUESTS } from "../../protocol/messages/types/journal.ts";
 import { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";

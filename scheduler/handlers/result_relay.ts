@@ -1,7 +1,7 @@
 /**
- * Passes results on to workers that can dial none of their holders (`state/model/transfer_routes.ts`). The
- * caller only names keys: the scheduler chooses the holders and writes its own request, so that its
- * certificate serves for nothing else.
+ * Passes results on to workers that can dial none of their holders
+ * (`state/model/records/transfer_routes.ts`). The caller only names keys: the scheduler chooses the holders
+ * and writes its own request, so that its certificate serves for nothing else.
  */
 
 import type { Comm } from "../../comm/core/comm.ts";

@@ -11,7 +11,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { PeerRegistry } from "../driver/peer_registry.ts";
-import type { JobPlacement } from "../state/model/detached_job.ts";
+import type { JobPlacement } from "../state/model/jobs/detached_job.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import { proofOf } from "../streams/authorization.ts";
 import type { JobAccess } from "../streams/job_access.ts";

@@ -19,7 +19,7 @@ import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";
 import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
-import type { TaskFailure } from "../state/model/task_details.ts";
+import type { TaskFailure } from "../state/model/records/task_details.ts";
 import type { Caller } from "../state/model/ownership.ts";
 import { errorReader } from "./error_reader.ts";
 

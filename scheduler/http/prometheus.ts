@@ -8,7 +8,7 @@ import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/monitoring/cluster_info.ts";
 import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
-import type { PrefixTotals } from "../state/model/task_group.ts";
+import type { PrefixTotals } from "../state/model/records/task_group.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerView } from "../state/views/scheduler_view.ts";

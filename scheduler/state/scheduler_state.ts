@@ -10,7 +10,7 @@ import type { Effects } from "./model/effects.ts";
 import type { Extension } from "./model/extension.ts";
 import { type MachineOptions, SchedulerMachine } from "./model/scheduler_machine.ts";
 import type { SchedulerStimulus } from "./model/stimulus.ts";
-import type { StateName } from "./model/task_state.ts";
+import type { StateName } from "./model/records/task_state.ts";
 import { applyStimulus } from "./stimuli.ts";
 import { validateMachine } from "./transitions/validate.ts";
 import { SchedulerView } from "./views/scheduler_view.ts";

@@ -14,7 +14,7 @@ import {
   toClients,
 } from "../../tests/support/scheduler/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../tests/support/scheduler/scheduler_simulation.ts";
-import { State } from "./model/task_state.ts";
+import { State } from "./model/records/task_state.ts";
 
 Deno.test("SchedulerState asks for the result only if a client wants it, and passes it on but does not keep it", () => {
   const fixture = new SchedulerFixture();

@@ -12,7 +12,7 @@ import { updateGraph } from "./handlers/graph.ts";
 import { failGraph, noteGraphs, updatePythonGraph } from "./handlers/python_graph.ts";
 import { checkData, dropData, updateData } from "./handlers/scattered_data.ts";
 import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./handlers/worker_membership.ts";
-import type { ClientState } from "./model/client_state.ts";
+import type { ClientState } from "./model/records/client_state.ts";
 import type { Afterwards, SchedulerMachine } from "./model/scheduler_machine.ts";
 import type {
   ClientMessage,
@@ -21,7 +21,7 @@ import type {
   Tick,
   WorkerMessages,
 } from "./model/stimulus.ts";
-import type { WorkerState } from "./model/worker_state.ts";
+import type { WorkerState } from "./model/records/worker_state.ts";
 import { needKeys } from "./transitions/lost_results.ts";
 import { runTransitions, settle } from "./transitions/transitions.ts";
 import * as clients from "./handlers/client_stimuli.ts";

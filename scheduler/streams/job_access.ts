@@ -11,7 +11,7 @@ import { covers, type Grant } from "../../protocol/messages/types/access_grant.t
 import { type Access, mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { TlsContext } from "../../security/live/tls_context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import type { ProgramAccess, Submitter } from "../state/model/detached_job.ts";
+import type { ProgramAccess, Submitter } from "../state/model/jobs/detached_job.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { proofOf } from "./authorization.ts";
 import { detachedIdentity } from "../state/model/ownership.ts";

@@ -3,9 +3,9 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { readdirSync } from "node:fs";
 import { from, readCsv, readNdjson, readParquet, readText } from "../../bag.ts";
-import { sinkOf } from "../../formats/options.ts";
-import { beginOutput, commitOutput } from "../../formats/output_folder.ts";
-import { writePart } from "../../formats/write.ts";
+import { sinkOf } from "../../collections/formats/options.ts";
+import { beginOutput, commitOutput } from "../../collections/formats/output_folder.ts";
+import { writePart } from "../../collections/formats/write.ts";
 import type { Client } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder, readRows } from "../support/files/files.ts";

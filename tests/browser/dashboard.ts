@@ -7,7 +7,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { bytesText } from "../../internal/units.ts";
 import { Client, type Future, LocalCluster, Security, Worker } from "../../mod.ts";
 import { machineOf } from "../../scheduler/state/scheduler_state.ts";
-import type { WorkerState } from "../../scheduler/state/model/worker_state.ts";
+import type { WorkerState } from "../../scheduler/state/model/records/worker_state.ts";
 import {
   abandoningClient,
   brightness,

@@ -7,7 +7,7 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
-import { FLECHETTE } from "../../table/tasks/engine/flechette.ts";
+import { FLECHETTE } from "../../collections/table/tasks/engine/flechette.ts";
 import { checkoutFiles, readManifest, root } from "../../tools/common/package.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { installedRuntimes, mustRun } from "../support/runtimes/installed.ts";

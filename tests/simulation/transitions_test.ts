@@ -3,7 +3,7 @@ import { type StoryEntry, TRANSITION } from "../../runtime/machine/story.ts";
 import type { TransitionTable } from "../../runtime/machine/transition_table.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
 import type { SchedulerState, SchedulerStateOptions } from "../../scheduler/state/scheduler_state.ts";
-import { STATE_NAMES } from "../../scheduler/state/model/task_state.ts";
+import { STATE_NAMES } from "../../scheduler/state/model/records/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions/transitions.ts";
 import { Parts } from "../support/simulation/setting.ts";
 import { USUAL } from "../support/simulation/seeds.ts";

@@ -2,10 +2,10 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { from, readCsv, readNdjson } from "../../bag.ts";
-import { sinkOf } from "../../formats/options.ts";
-import type { StagedFile } from "../../formats/common/format.ts";
-import { beginOutput, commitOutput, discardOutput } from "../../formats/output_folder.ts";
-import { writePart } from "../../formats/write.ts";
+import { sinkOf } from "../../collections/formats/options.ts";
+import type { StagedFile } from "../../collections/formats/common/format.ts";
+import { beginOutput, commitOutput, discardOutput } from "../../collections/formats/output_folder.ts";
+import { writePart } from "../../collections/formats/write.ts";
 import type { Client } from "../../mod.ts";
 import { type S3Options, Storage } from "../../storage/storage.ts";
 import { startCluster } from "../support/clusters/cluster.ts";

@@ -4,9 +4,9 @@
  */
 
 import { stdout } from "node:process";
-import { sinkOf } from "../../formats/options.ts";
-import { beginOutput, commitOutput } from "../../formats/output_folder.ts";
-import { writePart } from "../../formats/write.ts";
+import { sinkOf } from "../../collections/formats/options.ts";
+import { beginOutput, commitOutput } from "../../collections/formats/output_folder.ts";
+import { writePart } from "../../collections/formats/write.ts";
 import { readRows } from "../support/files/files.ts";
 
 const [endpoint] = Deno.args;

@@ -4,7 +4,7 @@ import {
   type ParquetColumns,
   type ParquetType,
   parseParquetType,
-} from "../../../formats/common/parquet_columns.ts";
+} from "../../../collections/formats/common/parquet_columns.ts";
 import { UsageError } from "../../flags/flags.ts";
 
 /** SQL types that have another name as column types. The others, such as `bigint`, are spelled alike. */

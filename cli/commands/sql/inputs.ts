@@ -2,12 +2,12 @@
 
 import { basename } from "node:path";
 import type { Client } from "../../../client/client.ts";
-import { tableSourceOf } from "../../../formats/options.ts";
+import { tableSourceOf } from "../../../collections/formats/options.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { findFiles } from "../../../storage/glob.ts";
 import { Storage, type StorageOptions } from "../../../storage/storage.ts";
-import { readCsv, readNdjson, readParquet } from "../../../table/sources.ts";
-import type { Table } from "../../../table/table.ts";
+import { readCsv, readNdjson, readParquet } from "../../../collections/table/sources.ts";
+import type { Table } from "../../../collections/table/table.ts";
 import { choiceFrom, type Flags, type ParsedFlags, UsageError } from "../../flags/flags.ts";
 import { parseColumns } from "./columns.ts";
 import { endingOf, type Format, FORMATS } from "./formats.ts";

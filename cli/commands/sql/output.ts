@@ -1,8 +1,8 @@
 /** Writes the result of `dask sql` to the files that `--output` names. */
 
-import type { Written } from "../../../collection/output.ts";
-import { sinkOf } from "../../../formats/options.ts";
-import type { Table } from "../../../table/table.ts";
+import type { Written } from "../../../collections/common/output.ts";
+import { sinkOf } from "../../../collections/formats/options.ts";
+import type { Table } from "../../../collections/table/table.ts";
 import { choiceFrom, type Flags, type ParsedFlags, UsageError, valueFrom } from "../../flags/flags.ts";
 import { endingOf, type Format, FORMATS } from "./formats.ts";
 

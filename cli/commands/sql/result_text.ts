@@ -1,7 +1,7 @@
 /** Lays out the rows of a result as a table for a terminal, one batch at a time. */
 
-import { AlignedText, type TextRow } from "../../../table/aligned_text.ts";
-import type { Schema } from "../../../table/tasks/common/contract.ts";
+import { AlignedText, type TextRow } from "../../../collections/table/output/aligned_text.ts";
+import type { Schema } from "../../../collections/table/tasks/common/contract.ts";
 
 /**
  * Yields the text of a table, with a line for each row. Nothing is yielded before the first rows, so a job

@@ -8,9 +8,9 @@ import { orAborted } from "../../../internal/async/deadline.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { printableLines } from "../../../internal/escape_for_display.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import { query } from "../../../table/query.ts";
-import type { Table } from "../../../table/table.ts";
-import { withTextRows } from "../../../table/text_rows.ts";
+import { query } from "../../../collections/table/query.ts";
+import type { Table } from "../../../collections/table/table.ts";
+import { withTextRows } from "../../../collections/table/text_rows.ts";
 import { CONFIG_FLAGS, configFromFlags } from "../../flags/config_flags.ts";
 import {
   durationMs,

@@ -1,4 +1,7 @@
-/** The command lines that `dask sql` refuses before it needs a cluster. `tests/table/command.ts` runs it. */
+/**
+ * The command lines that `dask sql` refuses before it needs a cluster. `tests/table/queries/command.ts` runs
+ * it.
+ */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { Folder } from "../../../tests/support/files/files.ts";

@@ -45,7 +45,7 @@ const MODULE = /^(?:file|https?):/;
  * URL prefixes of this package's code, whose frames are not call sites. The serializer of values is on the
  * stack for a function among the values of a closure.
  */
-const OWN = ["bag/", "table/", "collection/", "client/", "worker/", "protocol/"].map((folder) =>
+const OWN = ["collections/", "client/", "worker/", "protocol/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
 /** `OWN` as file paths, because V8 names some files by their paths. */

@@ -4,7 +4,7 @@ import { StringMap, StringSet } from "../../../internal/collections/string_map.t
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Dataset } from "../../../protocol/messages/requests/coordination.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";

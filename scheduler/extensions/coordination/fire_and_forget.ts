@@ -7,11 +7,11 @@ import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_sc
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { holdAs } from "./pseudo_clients.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 
 /** Keeps fire-and-forget tasks alive until they finish or fail. */
 export class FireAndForget implements Extension {

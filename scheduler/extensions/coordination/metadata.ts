@@ -7,7 +7,7 @@ import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { kept, shown } from "./request_helpers.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 

@@ -6,7 +6,7 @@
 import { assert } from "../../../internal/assert.ts";
 import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";

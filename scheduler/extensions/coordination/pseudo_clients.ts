@@ -5,10 +5,10 @@
 
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { releaseKeys, removeClient } from "../../state/handlers/client_stimuli.ts";
-import { ClientState } from "../../state/model/client_state.ts";
+import { ClientState } from "../../state/model/records/client_state.ts";
 import { wantTask } from "../../state/handlers/graph.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State } from "../../state/model/task_state.ts";
+import { State } from "../../state/model/records/task_state.ts";
 
 /** The kinds of objects that can keep tasks alive. */
 export type HolderKind = "published" | "queue" | "variable";

@@ -9,7 +9,7 @@ import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";

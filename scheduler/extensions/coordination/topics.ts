@@ -13,11 +13,11 @@ import { MEMORY_RESTART_TOPIC } from "../../../protocol/messages/requests/nanny_
 import { CONSOLE_TOPIC, isTaskOutputTopic } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/streams/job_output.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
 import { kept } from "./request_helpers.ts";
 import {

@@ -2,7 +2,7 @@
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";

@@ -12,13 +12,13 @@ import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import { joinedWorkerIds } from "../../../protocol/messages/types/access_grant.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { memoryOf } from "../../state/model/worker_memory.ts";
+import { memoryOf } from "../../state/model/records/worker_memory.ts";
 import { occupancy } from "../../state/placement/worker_load.ts";
 import { stalledCount, stallsByReason } from "../../state/features/stalls/stall_causes.ts";
 import { heartbeatInterval } from "../../state/handlers/worker_membership.ts";
-import { type Counter, type Job, SLOWEST_MAX } from "../../state/model/job.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { type Counter, type Job, SLOWEST_MAX } from "../../state/model/jobs/job.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { runningTasks, type StartedTask, startedTasks } from "./running_tasks.ts";
 import type { TaskStreamBlocks } from "./task_stream_blocks.ts";
 

@@ -13,8 +13,8 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { clusterSummary, totalsOf } from "./cluster_summary.ts";
 import { jobWorkers } from "./running_tasks.ts";
 import { TaskStreamBlocks } from "./task_stream_blocks.ts";

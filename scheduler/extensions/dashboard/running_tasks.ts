@@ -5,9 +5,9 @@
 import type { JobWorkers } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskGroup } from "../../state/model/task_group.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { TaskGroup } from "../../state/model/records/task_group.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 
 /** A task that was running at its worker's last heartbeat, and has not ended since. */

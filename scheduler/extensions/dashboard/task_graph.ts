@@ -5,8 +5,8 @@
 import type { TaskGraph } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskGroup } from "../../state/model/task_group.ts";
-import { State, stateName } from "../../state/model/task_state.ts";
+import type { TaskGroup } from "../../state/model/records/task_group.ts";
+import { State, stateName } from "../../state/model/records/task_state.ts";
 
 /** Maximum number of edges in the graph. A drawing with more edges would be unreadable. */
 const EDGES_MAX = 20_000;

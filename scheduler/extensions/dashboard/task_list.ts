@@ -13,7 +13,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
 import { resolveKey } from "./task_page.ts";
 import { statuses, type StatusOf } from "./task_status.ts";
 import { type Caller, failuresFor, mayAccess, ownersOfError } from "../../state/model/ownership.ts";

@@ -13,12 +13,12 @@ import type {
 import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
-import type { StateName, TaskState } from "../../state/model/task_state.ts";
+import type { StateName, TaskState } from "../../state/model/records/task_state.ts";
 import type { JobFailure, JobRun } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { jobsOf } from "../../state/features/jobs/task_counts.ts";
-import { inputHint } from "../../state/model/input_hints.ts";
-import type { Job } from "../../state/model/job.ts";
+import { inputHint } from "../../state/model/jobs/input_hints.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import { locatedError } from "../functions/source_positions.ts";
 import { statuses } from "./task_status.ts";
 import { explain } from "../introspection/explain.ts";

@@ -3,8 +3,8 @@
 import type { TaskStatus } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { isDone } from "../../state/features/jobs/task_counts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { runningTasks, startedTasks } from "./running_tasks.ts";
 
 /** Returns the status of a task. */

@@ -8,7 +8,7 @@
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { OpenRun, ShownRuns } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { isPlausible, type StartStop } from "../../../protocol/messages/types/start_stop.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import type { StartedTask } from "./running_tasks.ts";
 
 /** Maximum number of lanes in the chart. With more lanes, each would be too thin to see. */

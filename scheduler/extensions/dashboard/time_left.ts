@@ -3,7 +3,7 @@
 import { Throughput } from "../../../internal/throughput.ts";
 import type { TimeLeft } from "../../../protocol/messages/monitoring/dashboard_data.ts";
 import { stalledCount } from "../../state/features/stalls/stall_causes.ts";
-import type { Tally } from "../../state/model/job.ts";
+import type { Tally } from "../../state/model/jobs/job.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { startedTasks } from "./running_tasks.ts";
 

@@ -4,7 +4,7 @@ import type { CallRefusal, InputPosition, TaskCall } from "../../../protocol/mes
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { NativeSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import { Exposure, State, type TaskState } from "../../state/model/task_state.ts";
+import { Exposure, State, type TaskState } from "../../state/model/records/task_state.ts";
 import { FAILURES_MAX } from "./failed_inputs.ts";
 import { type Caller, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";

@@ -6,7 +6,7 @@ import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { BorrowCall } from "../../state/model/extension_requests.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { stopDeferring } from "../../state/transitions/lost_results.ts";
 import { wait } from "../coordination/request_helpers.ts";
 import { culpritOf } from "../../state/dispatch/task_messages.ts";
@@ -17,7 +17,7 @@ import { failureFacts } from "./failure_facts.ts";
 import { Holds } from "./holds.ts";
 import { KeptCalls, keptTask } from "./kept_calls.ts";
 import { findJob } from "../jobs/job_requests.ts";
-import type { Job } from "../../state/model/job.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import { ADMINISTRATOR, type Caller } from "../../state/model/ownership.ts";
 

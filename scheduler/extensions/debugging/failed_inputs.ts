@@ -8,9 +8,9 @@
 
 import { sum } from "../../../internal/sum.ts";
 import { NO_PROGRAM, type ProgramId, programOf } from "../../../protocol/messages/types/programs.ts";
-import { isExpendable, KEPT_INPUTS } from "../../state/model/kept_inputs.ts";
+import { isExpendable, KEPT_INPUTS } from "../../state/model/records/kept_inputs.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
 import type { Holds } from "./holds.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import { KEPT_INPUTS } from "../../state/model/kept_inputs.ts";
+import { KEPT_INPUTS } from "../../state/model/records/kept_inputs.ts";
 
 Deno.test("FailedInputs keeps a limited number of bytes for each program, the smallest inputs first", () => {
   const f = new SchedulerFixture();

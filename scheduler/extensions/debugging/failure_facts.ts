@@ -10,7 +10,7 @@ import type { NativeSpec, TaskArguments } from "../../../protocol/messages/types
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { errorText } from "../../../protocol/values/errors/error_text.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { isNamed } from "../../state/placement/constraints.ts";
 import { culpritOf } from "../../state/dispatch/task_messages.ts";
 import { resolveKey } from "../dashboard/task_page.ts";

@@ -6,9 +6,9 @@
  */
 
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
-import { KEPT_INPUTS } from "../../state/model/kept_inputs.ts";
+import { KEPT_INPUTS } from "../../state/model/records/kept_inputs.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { holdAs } from "../coordination/pseudo_clients.ts";
 
 /** The results that each holder keeps. Several holders may keep one result. */

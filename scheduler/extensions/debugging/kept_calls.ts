@@ -18,11 +18,11 @@ import { errorText } from "../../../protocol/values/errors/error_text.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { counterIn } from "../../state/features/jobs/task_counts.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { type Job, NAME_MAX } from "../../state/model/job.ts";
+import { type Job, NAME_MAX } from "../../state/model/jobs/job.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
-import type { KeptCall } from "../../state/model/kept_call.ts";
+import type { KeptCall } from "../../state/model/jobs/kept_call.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { callOf, whyNoCall } from "./call_access.ts";
 import type { Holds } from "./holds.ts";
 

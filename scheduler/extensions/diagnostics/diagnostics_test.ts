@@ -9,7 +9,7 @@ import {
   taskFinished,
   updateGraph,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import { TaskState } from "../../state/model/task_state.ts";
+import { TaskState } from "../../state/model/records/task_state.ts";
 import type { ProgressReport } from "./progress.ts";
 import type { NewRuns } from "./task_stream.ts";
 

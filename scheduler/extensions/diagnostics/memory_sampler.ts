@@ -3,10 +3,10 @@
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { memoryOf } from "../../state/model/worker_memory.ts";
+import { memoryOf } from "../../state/model/records/worker_memory.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 
 /** Minimum and default seconds between two samples. */

@@ -9,8 +9,8 @@ import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { kept } from "../coordination/request_helpers.ts";
 
 /**

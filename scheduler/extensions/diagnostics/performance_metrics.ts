@@ -12,7 +12,7 @@ import type {
 } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 
 /**
  * Maximum number of distinct worker metrics for which a total is kept. Beyond it, the oldest total is

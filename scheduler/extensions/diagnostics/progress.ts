@@ -14,8 +14,8 @@ import { isDone } from "../../state/features/jobs/task_counts.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
-import type { ErrorPayload } from "../../state/model/task_details.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import type { ErrorPayload } from "../../state/model/records/task_details.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { taskName } from "../../../protocol/messages/types/key_split.ts";
 import { ADMINISTRATOR, type Caller, failureFor } from "../../state/model/ownership.ts";
 

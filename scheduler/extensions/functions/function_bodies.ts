@@ -9,13 +9,13 @@ import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_s
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
 import { functionName } from "../../../protocol/messages/functions/function_name.ts";
 import type { Labels } from "../../../protocol/messages/types/run_spec.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Check } from "../../state/model/feature_hooks.ts";
 import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskGroup } from "../../state/model/task_group.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { TaskGroup } from "../../state/model/records/task_group.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 
 /** The serialized body of one function, as a client sent it. */

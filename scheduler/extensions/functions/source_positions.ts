@@ -7,13 +7,13 @@ import { type Position, positionOf, withPlaces } from "../../../protocol/message
 import { POSITIONS_MAX } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { decodeError, type RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
-import type { TaskFailure } from "../../state/model/task_details.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { TaskFailure } from "../../state/model/records/task_details.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 
 /** Seconds that a profile waits for clients, which may be busy. */
 const ANSWER_SECONDS = 3;

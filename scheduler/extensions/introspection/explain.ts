@@ -11,8 +11,8 @@ import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { isWorkerFull } from "../../state/placement/worker_load.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
 import { causeOf } from "../../state/features/stalls/stall_causes.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { hasResources, isNamed, obstacleOf } from "../../state/placement/constraints.ts";
 
 /** Maximum number of blocking tasks in an explanation. */

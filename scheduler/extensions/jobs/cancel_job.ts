@@ -3,10 +3,10 @@
 import { programOf } from "../../../protocol/messages/types/programs.ts";
 import { jobsOf } from "../../state/features/jobs/task_counts.ts";
 import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
-import type { Job } from "../../state/model/job.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { runTransitions } from "../../state/transitions/transitions.ts";
 
 /**

@@ -8,14 +8,14 @@ import { DEPARTURES } from "../../../protocol/messages/monitoring/worker_departu
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { removeClient } from "../../state/handlers/client_stimuli.ts";
-import type { JobPlacement, ProgramAccess } from "../../state/model/detached_job.ts";
+import type { JobPlacement, ProgramAccess } from "../../state/model/jobs/detached_job.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { Check } from "../../state/model/feature_hooks.ts";
-import type { Job } from "../../state/model/job.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import type { ProgramEnd } from "../../state/model/job_hooks.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { settle } from "../../state/transitions/transitions.ts";
 
 const NOT_STARTED = "the scheduler was restarted while it started the program";

@@ -9,10 +9,10 @@ import {
   type TaskOutput,
 } from "../../../protocol/messages/streams/job_output.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import type { Job } from "../../state/model/job.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import type { StoredFacts } from "../../state/model/journal_facts.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import { findJob } from "./job_requests.ts";
 import { OutputBuffer } from "./output_buffer.ts";

@@ -3,7 +3,7 @@
 import type { JobList, JobRecord } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import type { Job } from "../../state/model/job.ts";
+import type { Job } from "../../state/model/jobs/job.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { cancelJob } from "./cancel_job.ts";
 import { ADMINISTRATOR, failuresFor, type Owners, ownersOfJob } from "../../state/model/ownership.ts";

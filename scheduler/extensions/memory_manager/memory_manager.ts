@@ -6,10 +6,10 @@
 
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import { memoryUsed } from "../../state/model/worker_memory.ts";
+import { memoryUsed } from "../../state/model/records/worker_memory.ts";
 import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
-import { stays, type WorkerState } from "../../state/model/worker_state.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
+import { stays, type WorkerState } from "../../state/model/records/worker_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
 
 /** Policies of the manager. */
 export interface MemoryPolicies {

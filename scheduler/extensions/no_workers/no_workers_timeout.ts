@@ -8,10 +8,10 @@ import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { waitsForIsolation } from "../../state/placement/suspects.ts";
 import { transition } from "../../state/transitions/transitions.ts";
-import { poolOf } from "../../state/model/task_classification.ts";
+import { poolOf } from "../../state/model/records/task_classification.ts";
 
 /** Number of checks per timeout period. */
 const CHECKS_PER_TIMEOUT = 10;

@@ -14,10 +14,10 @@ import {
   programOf,
   programOfTicket,
 } from "../../../protocol/messages/types/programs.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 
 /** Combines the workers' `pending-work` messages, and passes them on. */
 export class PendingWorkReports implements Extension {

@@ -5,11 +5,11 @@
 
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import { programOf } from "../../../protocol/messages/types/programs.ts";
-import type { ClientState } from "../../state/model/client_state.ts";
+import type { ClientState } from "../../state/model/records/client_state.ts";
 import type { Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 
 /** Sends `program-joined` and `program-left`. */
 export class ProgramNotices implements Extension {

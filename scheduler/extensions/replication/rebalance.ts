@@ -7,10 +7,10 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
-import { canDial } from "../../state/model/transfer_routes.ts";
-import { memoryUsed } from "../../state/model/worker_memory.ts";
-import type { TaskState } from "../../state/model/task_state.ts";
-import type { WorkerState } from "../../state/model/worker_state.ts";
+import { canDial } from "../../state/model/records/transfer_routes.ts";
+import { memoryUsed } from "../../state/model/records/worker_memory.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
+import type { WorkerState } from "../../state/model/records/worker_state.ts";
 
 /** Thresholds for `rebalance`, as fractions of a worker's memory limit. */
 export interface RebalanceLimits {

@@ -8,14 +8,14 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
 import { AcquireReplicasBatch } from "../../state/replicas/acquire_replicas_batch.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import { isOnlyRelayed } from "../../state/model/transfer_routes.ts";
+import { isOnlyRelayed } from "../../state/model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { Receivers } from "../../state/replicas/receivers.ts";
 import { ReplicaRetrySchedule } from "../../state/replicas/replica_retry_schedule.ts";
 import { dropReplicas } from "../../state/dispatch/worker_accounting.ts";
 import { LATER, RequestError } from "../../state/model/extension_requests.ts";
-import { stays, type WorkerState } from "../../state/model/worker_state.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { stays, type WorkerState } from "../../state/model/records/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { loseCopy } from "../../state/handlers/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 

@@ -6,7 +6,7 @@ import { ExtensionFixture } from "../../../tests/support/scheduler/extension_fix
 import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { COPIES_PER_RENEWAL } from "../../state/replicas/replica_retry_schedule.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
 const LATE = "no replica arrived within 30 s. See the logs of the workers, or try again";

@@ -17,10 +17,10 @@ import type { Check } from "../../state/model/feature_hooks.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { RequestError } from "../../state/model/extension_requests.ts";
-import { stays, type WorkerState } from "../../state/model/worker_state.ts";
-import { State, type TaskState } from "../../state/model/task_state.ts";
+import { stays, type WorkerState } from "../../state/model/records/worker_state.ts";
+import { State, type TaskState } from "../../state/model/records/task_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickled_replies.ts";
-import { poolOf } from "../../state/model/task_classification.ts";
+import { poolOf } from "../../state/model/records/task_classification.ts";
 import { possibleWorkers } from "../../state/placement/constraints.ts";
 
 const BARRIER_PREFIX = "shuffle-barrier-";

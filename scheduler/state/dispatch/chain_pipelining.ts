@@ -12,11 +12,11 @@ import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { addToProcessing } from "./worker_accounting.ts";
 import { sendTask } from "./task_messages.ts";
-import { mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { mustNotBeBatched, State, type TaskState, tickOf } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { mayRun, validatePlacement } from "../placement/constraints.ts";
 import { fetchTime } from "../placement/start_time.ts";
-import { isUnconstrained } from "../model/task_classification.ts";
+import { isUnconstrained } from "../model/records/task_classification.ts";
 
 /**
  * Maximum seconds that a task may spend on fetching its other inputs if it is sent ahead. A task that needs

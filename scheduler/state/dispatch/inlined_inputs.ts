@@ -19,8 +19,8 @@ import {
 } from "../../../protocol/framing/frame_strings.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { addReplica } from "./worker_accounting.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /**
  * Maximum size, in bytes, of a result that the scheduler keeps for inlining. This is less than the memory

@@ -11,12 +11,12 @@ import { programOf } from "../../../protocol/messages/types/programs.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
 import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
-import type { ClientState } from "../model/client_state.ts";
-import { canDial, sourcesFor } from "../model/transfer_routes.ts";
+import type { ClientState } from "../model/records/client_state.ts";
+import { canDial, sourcesFor } from "../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { TaskFailure } from "../model/task_details.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskFailure } from "../model/records/task_details.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { callerOfClient, failureFor } from "../model/ownership.ts";
 
 const NO_INPUTS: readonly Input[] = [];

@@ -8,8 +8,8 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { checkIdleSaturated, updateOverclaimed } from "../placement/worker_load.ts";
 import { Claims } from "../model/load/resource_demand.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /**
  * Seconds for which the scheduler remembers that it told a worker to free a scattered value (a "free order").

@@ -8,14 +8,14 @@ import { assert } from "../../../internal/assert.ts";
 import type { CancelKeys } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import { ClientState } from "../model/client_state.ts";
+import { ClientState } from "../model/records/client_state.ts";
 import { wantTask } from "./graph.ts";
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import { noteSeen } from "../transitions/lost_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
-import { KEPT_INPUTS } from "../model/kept_inputs.ts";
+import { KEPT_INPUTS } from "../model/records/kept_inputs.ts";
 import {
   callerOfClient,
   mayAccess,

@@ -6,9 +6,9 @@
 import type { WorkerStatusChange } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { CertificateExpired } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { poolOf } from "../model/task_classification.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import { expiryText, type WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/records/task_classification.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import { expiryText, type WorkerState } from "../model/records/worker_state.ts";
 import { isPossibleWorker } from "../placement/constraints.ts";
 import { transition } from "../transitions/transitions.ts";
 

@@ -18,14 +18,14 @@ import {
 import { EMPTY, type FunctionHash, type Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
-import type { ClientState } from "../model/client_state.ts";
+import type { ClientState } from "../model/records/client_state.ts";
 import { warnOfIgnoredOptions } from "./ignored_options.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { GraphRow, orderRows } from "./graph_order.ts";
 import { reportTask } from "../dispatch/task_messages.ts";
-import { limitSpecOf, TaskDetails } from "../model/task_details.ts";
+import { limitSpecOf, TaskDetails } from "../model/records/task_details.ts";
 import type { Admission, Place } from "../model/feature_hooks.ts";
-import { bytesOfArguments, State, type TaskState, withDependents } from "../model/task_state.ts";
+import { bytesOfArguments, State, type TaskState, withDependents } from "../model/records/task_state.ts";
 import { discardResult, stopDeferring } from "../transitions/lost_results.ts";
 import { nameBeforeToken, taskName } from "../../../protocol/messages/types/key_split.ts";
 import { CALL_LIMIT } from "../../../protocol/messages/types/task_limit.ts";

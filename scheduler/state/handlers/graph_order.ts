@@ -9,7 +9,7 @@ import { AdjacencyLists } from "../../../analysis/order/adjacency_lists.ts";
 import { lowMemoryOrderSync } from "../../../analysis/order/low_memory_order.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
-import type { TaskState } from "../model/task_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
 
 /** Shared empty list for rows without dependencies. */
 const NO_ROWS: readonly GraphRow[] = [];

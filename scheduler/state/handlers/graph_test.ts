@@ -12,7 +12,7 @@ import {
   toClients,
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import { comparePriority } from "../model/task_state.ts";
+import { comparePriority } from "../model/records/task_state.ts";
 
 Deno.test("SchedulerState refuses tasks whose function was never sent, and their dependents", () => {
   const fixture = new SchedulerFixture();

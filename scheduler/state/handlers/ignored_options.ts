@@ -10,9 +10,9 @@ import type {
 } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
-import type { ClientState } from "../model/client_state.ts";
+import type { ClientState } from "../model/records/client_state.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import type { TaskLimit } from "../../../protocol/messages/types/task_limit.ts";
 
 /** Maximum number of functions about which one client is warned. */

@@ -3,7 +3,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
 import { A, ALICE, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { pythonGraph as graph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { TaskState } from "../model/task_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
 
 /** A scheduler without workers, and ways to look at its tasks. */
 class Fixture extends SchedulerFixture {

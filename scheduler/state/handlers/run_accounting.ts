@@ -3,8 +3,8 @@
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { isPlausible } from "../../../protocol/messages/types/start_stop.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** Adds a run to the totals of its prefix, span and jobs, and reports it. The task has its new state. */
 export function recordRun( // hot: per task

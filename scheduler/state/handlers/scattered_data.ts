@@ -7,7 +7,7 @@
 import { assert } from "../../../internal/assert.ts";
 import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "../model/client_state.ts";
+import type { ClientState } from "../model/records/client_state.ts";
 import { wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import {
@@ -22,9 +22,9 @@ import {
 } from "../dispatch/worker_accounting.ts";
 import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
 import type { UnwantedData } from "../model/stimulus.ts";
-import { NO_DETAILS, type TaskDetails } from "../model/task_details.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { NO_DETAILS, type TaskDetails } from "../model/records/task_details.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /**
  * Maximum number of orders to free scattered values that are tracked per worker. At this limit, `checkData`

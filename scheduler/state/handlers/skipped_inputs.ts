@@ -13,7 +13,7 @@
 import { CACHED_GRAPH, type SkipRule } from "../../../protocol/messages/functions/cached_tasks.ts";
 import { functionName } from "../../../protocol/messages/functions/function_name.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import { discardResult } from "../transitions/lost_results.ts";
 
 /**

@@ -16,13 +16,13 @@ import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { checkIdleSaturated } from "../placement/worker_load.ts";
 import { removeReplica } from "../dispatch/worker_accounting.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
-import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
+import { type WorkerInfo, WorkerState } from "../model/records/worker_state.ts";
 import { isLarger, mayBeRefused } from "../placement/memory_fit.ts";
 import { haveSameConstraints, isPossibleWorker, mustRunAlone } from "../placement/constraints.ts";
-import { isExpendable } from "../model/kept_inputs.ts";
+import { isExpendable } from "../model/records/kept_inputs.ts";
 
 /**
  * Range of bandwidths that are accepted from workers' reports, in bytes per second. A bandwidth near zero

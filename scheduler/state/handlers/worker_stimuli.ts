@@ -41,12 +41,12 @@ import {
 } from "../dispatch/worker_accounting.ts";
 import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
 import type { Unsendable } from "../model/stimulus.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
 import { noteSeen } from "../transitions/lost_results.ts";
 import { place } from "../transitions/assign_and_finish.ts";
 import { scheduleUnrunnable } from "./worker_membership.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { type Owners, ownersOfTask } from "../model/ownership.ts";
 import { isTaskOutputTopic } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 

@@ -8,9 +8,9 @@ import type { ClientReport } from "../../../protocol/messages/streams/scheduler_
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import type { WorkerDescription } from "./worker_state.ts";
+import type { WorkerDescription } from "./records/worker_state.ts";
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
-import type { ProgramAccess } from "./detached_job.ts";
+import type { ProgramAccess } from "./jobs/detached_job.ts";
 import type { FactChange } from "./journal_facts.ts";
 
 /** Whether a client was registered. */

@@ -8,7 +8,7 @@ import { TO_PYTHON } from "../../../protocol/values/errors/remote_error.ts";
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
 import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_spec.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
-import type { WorkerInfo } from "./worker_state.ts";
+import type { WorkerInfo } from "./records/worker_state.ts";
 
 /** Python module that defines Dask's equivalents of these classes. */
 const MODULE = "distributed.scheduler";

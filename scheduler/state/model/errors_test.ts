@@ -4,7 +4,7 @@ import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { decodeError, encodeError, pickleError } from "../../../protocol/values/errors/remote_error.ts";
 import { InputsTooLarge, KilledWorker, NoWorkerError } from "./errors.ts";
-import type { WorkerInfo } from "./worker_state.ts";
+import type { WorkerInfo } from "./records/worker_state.ts";
 
 function infoOf(address: Address): WorkerInfo {
   return { address, name: "7", isNumbered: true, status: "running", nthreads: 2, memory_limit: 1000, pid: 5 };

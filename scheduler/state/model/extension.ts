@@ -20,13 +20,13 @@ import type { ProgramOutput, TaskOutput } from "../../../protocol/messages/strea
 import type { JobPrograms } from "../../../protocol/messages/streams/detached_programs.ts";
 import type { PendingWorkChanged } from "../../../protocol/messages/types/pending_work.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
-import type { ClientState } from "./client_state.ts";
-import type { Job } from "./job.ts";
+import type { ClientState } from "./records/client_state.ts";
+import type { Job } from "./jobs/job.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { type ExtensionRequest, LATER, RequestError } from "./extension_requests.ts";
-import type { TaskGroup } from "./task_group.ts";
-import { State, type TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { TaskGroup } from "./records/task_group.ts";
+import { State, type TaskState } from "./records/task_state.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 import type { StoredFacts } from "./journal_facts.ts";
 import type { Check } from "./feature_hooks.ts";
 import type { Owners } from "./ownership.ts";

@@ -8,7 +8,7 @@ import type { CoordinationRequest } from "../../../protocol/messages/requests/co
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { JOB_REQUESTS } from "../../../protocol/messages/requests/jobs.ts";
 import type { TaskSearch } from "../../../protocol/messages/monitoring/dashboard_data.ts";
-import type { DetachedJobRequest } from "./detached_job.ts";
+import type { DetachedJobRequest } from "./jobs/detached_job.ts";
 import type { Caller } from "./ownership.ts";
 
 /**

@@ -11,7 +11,7 @@ import {
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
 import { machineOf, SchedulerState, type SchedulerStateOptions } from "../scheduler_state.ts";
-import { State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./records/task_state.ts";
 
 /** Notes what it is told. */
 class Witness implements Extension {

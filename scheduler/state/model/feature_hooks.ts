@@ -7,10 +7,10 @@
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Address, FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { Rate } from "../../../protocol/messages/types/task_limit.ts";
-import type { ClientState } from "./client_state.ts";
+import type { ClientState } from "./records/client_state.ts";
 import type { JobHooks } from "./job_hooks.ts";
-import type { Rank, State, TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { Rank, State, TaskState } from "./records/task_state.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 
 /** Throws if `condition` is false; `what` names the broken invariant. */
 export type Check = (condition: boolean, what: string) => void;

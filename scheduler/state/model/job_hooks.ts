@@ -3,11 +3,11 @@
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { StepRows } from "../../../protocol/messages/monitoring/jobs.ts";
-import type { ClientState } from "./client_state.ts";
-import type { Job, JobOrigin } from "./job.ts";
-import type { ErrorPayload } from "./task_details.ts";
-import type { TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { ClientState } from "./records/client_state.ts";
+import type { Job, JobOrigin } from "./jobs/job.ts";
+import type { ErrorPayload } from "./records/task_details.ts";
+import type { TaskState } from "./records/task_state.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 
 /**
  * How a job's program has ended: with an exit code, if that is known, or without a trace, for this reason.

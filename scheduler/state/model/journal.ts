@@ -4,11 +4,11 @@
  */
 
 import type { Address, Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "./client_state.ts";
+import type { ClientState } from "./records/client_state.ts";
 import type { FactId, FactKind, FactValue } from "./journal_facts.ts";
-import type { TaskDetails } from "./task_details.ts";
-import type { State, TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { TaskDetails } from "./records/task_details.ts";
+import type { State, TaskState } from "./records/task_state.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 
 /** Collects the changes for the next commit. Each commit stores the state between two stimuli. */
 export interface Journal {

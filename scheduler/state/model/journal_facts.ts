@@ -14,7 +14,7 @@ import type {
   FunctionHash,
   Key,
 } from "../../../protocol/messages/types/field_validators.ts";
-import type { DetachedJobFact } from "./detached_job.ts";
+import type { DetachedJobFact } from "./jobs/detached_job.ts";
 import type { Pickled, Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 /** The scheduler's identity, and counters that must not repeat after a restart. */

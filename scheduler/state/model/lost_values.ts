@@ -6,8 +6,8 @@
 import { assert } from "../../../internal/assert.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { TaskState } from "./task_state.ts";
-import type { LostValue } from "./task_details.ts";
+import type { TaskState } from "./records/task_state.ts";
+import type { LostValue } from "./records/task_details.ts";
 
 /** Maximum number of lost values that are remembered, to explain why tasks submitted later are refused. */
 const LOST_VALUES_MAX = 1000;

@@ -3,7 +3,7 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { LostValues, reasonOfLoss } from "./lost_values.ts";
-import type { TaskState } from "./task_state.ts";
+import type { TaskState } from "./records/task_state.ts";
 
 const task = (key: string, lost: TaskState["lost"]): TaskState => ({ key, lost }) as unknown as TaskState;
 

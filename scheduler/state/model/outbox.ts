@@ -7,9 +7,9 @@ import { assert } from "../../../internal/assert.ts";
 import type { CancelledKeys, ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { FreeKeys, SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import type { ClientState } from "./client_state.ts";
+import type { ClientState } from "./records/client_state.ts";
 import type { Effects } from "./effects.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 
 /** Shared empty list of messages or recipients. */
 const NOTHING: never[] = [];

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
-import { ClientState } from "./client_state.ts";
+import { ClientState } from "./records/client_state.ts";
 import { Outbox } from "./outbox.ts";
-import { WorkerPool } from "./worker_pool.ts";
-import { WorkerState } from "./worker_state.ts";
+import { WorkerPool } from "./records/worker_pool.ts";
+import { WorkerState } from "./records/worker_state.ts";
 
 const pool = new WorkerPool("deno");
 const worker = (address: string): WorkerState =>

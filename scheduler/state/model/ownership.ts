@@ -6,11 +6,11 @@
 import type { JobFailure, JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
 import { isTaskClient, programOf } from "../../../protocol/messages/types/programs.ts";
-import type { ClientState } from "./client_state.ts";
-import type { Job } from "./job.ts";
+import type { ClientState } from "./records/client_state.ts";
+import type { Job } from "./jobs/job.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
-import type { TaskFailure } from "./task_details.ts";
-import type { TaskState } from "./task_state.ts";
+import type { TaskFailure } from "./records/task_details.ts";
+import type { TaskState } from "./records/task_state.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 

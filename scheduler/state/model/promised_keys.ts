@@ -5,7 +5,7 @@
 
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import type { ClientState } from "./client_state.ts";
+import type { ClientState } from "./records/client_state.ts";
 
 interface Promised {
   /** Clients whose waiting graphs have this key. */

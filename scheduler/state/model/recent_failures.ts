@@ -4,8 +4,8 @@
  */
 
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import type { TaskFailure } from "./task_details.ts";
-import type { TaskState } from "./task_state.ts";
+import type { TaskFailure } from "./records/task_details.ts";
+import type { TaskState } from "./records/task_state.ts";
 import { type Caller, mayAccess, type Owners, ownersOfError } from "./ownership.ts";
 import type { SchedulerMachine } from "./scheduler_machine.ts";
 

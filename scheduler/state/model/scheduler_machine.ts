@@ -10,7 +10,7 @@ import { type ProgramId, programOf } from "../../../protocol/messages/types/prog
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
 import { Recommendations } from "../../../runtime/machine/recommendations.ts";
 import { Story } from "../../../runtime/machine/story.ts";
-import type { ClientState } from "./client_state.ts";
+import type { ClientState } from "./records/client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
 import { OpenRequests, type RequestError } from "./extension_requests.ts";
@@ -21,9 +21,9 @@ import { Outbox } from "./outbox.ts";
 import { PromisedKeys } from "./promised_keys.ts";
 import { RecentFailures } from "./recent_failures.ts";
 import { Spans } from "./spans.ts";
-import type { ErrorPayload, TaskDetails } from "./task_details.ts";
-import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
-import { TaskGroups } from "./task_groups.ts";
+import type { ErrorPayload, TaskDetails } from "./records/task_details.ts";
+import { GROUP_RULES, type GroupRules, type TaskGroup } from "./records/task_group.ts";
+import { TaskGroups } from "./records/task_groups.ts";
 import {
   comparePriority,
   type Rank,
@@ -31,10 +31,10 @@ import {
   STATE_NAMES,
   type StateName,
   TaskState,
-} from "./task_state.ts";
-import { WorkerNames } from "./worker_names.ts";
-import { WorkerPool } from "./worker_pool.ts";
-import type { WorkerState } from "./worker_state.ts";
+} from "./records/task_state.ts";
+import { WorkerNames } from "./records/worker_names.ts";
+import { WorkerPool } from "./records/worker_pool.ts";
+import type { WorkerState } from "./records/worker_state.ts";
 
 /** Options of the core; the names follow Dask's configuration. */
 export interface MachineOptions {

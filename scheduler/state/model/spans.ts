@@ -7,8 +7,8 @@ import { assert } from "../../../internal/assert.ts";
 import { isName, isRecord } from "../../../protocol/messages/types/field_validators.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
-import type { TaskState } from "./task_state.ts";
-import type { TaskGroup } from "./task_group.ts";
+import type { TaskState } from "./records/task_state.ts";
+import type { TaskGroup } from "./records/task_group.ts";
 
 /** Maximum number of spans to keep; Dask keeps all of them. */
 const SPANS_MAX = 1000;

@@ -4,7 +4,7 @@ import type { PythonGraph } from "../../../protocol/messages/types/python_graph.
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
-import type { TaskState } from "./task_state.ts";
+import type { TaskState } from "./records/task_state.ts";
 
 /** A graph of a Python client whose tasks have these annotations. */
 function graph(

@@ -19,11 +19,11 @@ import type { WorkerMetrics } from "../../../protocol/messages/monitoring/cluste
 import type { Digests } from "../../../protocol/messages/monitoring/performance_metrics.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { ClientSession } from "./client_state.ts";
+import type { ClientSession } from "./records/client_state.ts";
 import type { ExtensionRequest } from "./extension_requests.ts";
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
-import type { JobOwner } from "./job.ts";
-import type { WorkerInfo } from "./worker_state.ts";
+import type { JobOwner } from "./jobs/job.ts";
+import type { WorkerInfo } from "./records/worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
 import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
 

@@ -4,10 +4,10 @@
  */
 
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { poolOf } from "../model/task_classification.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/records/task_classification.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { mayRun } from "./constraints.ts";
 import { NO_MOVES, type Plan, startTime, transferCost } from "./start_time.ts";
 import { occupancy } from "./worker_load.ts";

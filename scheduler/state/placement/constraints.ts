@@ -13,10 +13,10 @@
 import { assertTask } from "../../../internal/assert.ts";
 import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import type { TaskState } from "../model/task_state.ts";
-import { isRootish, poolOf } from "../model/task_classification.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import { isRootish, poolOf } from "../model/records/task_classification.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { fitsInMemory, isLarger, mayBeRefused } from "./memory_fit.ts";
 
 /** A reason why a task may not be sent to a worker. */

@@ -4,8 +4,8 @@
  * of its inputs. The scheduler then only makes sure that no larger worker could have run the task.
  */
 
-import { inputBytes, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { inputBytes, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** The largest part of a worker's limit that a task can take twice, beside the idle process. */
 const SAFE_SHARE = 1 / 3;

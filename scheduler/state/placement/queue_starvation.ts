@@ -7,9 +7,9 @@
 
 import { mayRun } from "./constraints.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import { runsBefore, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import { runsBefore, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** Maximum number of a worker's most recent tasks, or of a task's dependents, that are examined. */
 const EXAMINED_MAX = 256;

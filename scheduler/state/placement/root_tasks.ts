@@ -4,10 +4,10 @@
  */
 
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { poolOf } from "../model/task_classification.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/records/task_classification.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { earliest, MANY_WORKERS } from "./candidates.ts";
 import { mayRun } from "./constraints.ts";
 import { takeOwedTurn } from "./queue_starvation.ts";

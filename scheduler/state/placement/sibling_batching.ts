@@ -7,10 +7,10 @@
  */
 
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { isRootish } from "../model/task_classification.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { isRootish } from "../model/records/task_classification.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import { mustNotBeBatched, State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { mayRun } from "./constraints.ts";
 
 /** Seconds that the scheduler spends on one batch to a worker and on its reply. */

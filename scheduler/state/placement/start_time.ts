@@ -7,10 +7,10 @@
  */
 
 import { Demand, roundsOf } from "../model/load/resource_demand.ts";
-import { slowdownOf } from "../model/transfer_routes.ts";
+import { slowdownOf } from "../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { occupancy, threadsInUse } from "./worker_load.ts";
 
 /** Assumed seconds of a fetch besides the transfer, by the runtime of the worker. */

@@ -3,10 +3,10 @@ import type { Address, Key } from "../../../protocol/messages/types/field_valida
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { levelOf } from "../features/stealing/stealing_costs.ts";
-import type { TaskState } from "../model/task_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
 import { decideOtherWorker } from "./placement.ts";
 import { Plan, startTime } from "./start_time.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 

@@ -5,9 +5,9 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { State, type TaskState } from "../model/task_state.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** Maximum number of short tasks per thread of a worker. */
 const MAX_SHORT_TASKS_PER_THREAD = 256;

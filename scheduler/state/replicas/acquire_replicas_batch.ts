@@ -4,10 +4,10 @@
  */
 
 import type { Address } from "../../../protocol/messages/types/field_validators.ts";
-import { sourcesFor } from "../model/transfer_routes.ts";
+import { sourcesFor } from "../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** Collects replica requests, so that each receiving worker gets one message. */
 export class AcquireReplicasBatch {

@@ -1,7 +1,7 @@
 /** Chooses the workers that receive replicas of results. */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 interface Receiver extends HeapItem {
   readonly worker: WorkerState;

@@ -11,10 +11,10 @@ import {
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../scheduler_state.ts";
 import { isWorkerFull, occupancy } from "../placement/worker_load.ts";
-import type { GroupRules } from "../model/task_group.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
-import { isRootish } from "../model/task_classification.ts";
+import type { GroupRules } from "../model/records/task_group.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
+import { isRootish } from "../model/records/task_classification.ts";
 
 /** A worker's address; they sort as their numbers do. */
 function address(i: number): Address {

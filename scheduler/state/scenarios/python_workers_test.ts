@@ -9,7 +9,7 @@ import {
   taskFinished,
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../scheduler_state.ts";
-import type { WorkerInfo } from "../model/worker_state.ts";
+import type { WorkerInfo } from "../model/records/worker_state.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 

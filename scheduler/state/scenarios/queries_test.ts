@@ -11,7 +11,7 @@ import {
 } from "../../../tests/support/scheduler/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { machineOf } from "../scheduler_state.ts";
-import type { WorkerInfo } from "../model/worker_state.ts";
+import type { WorkerInfo } from "../model/records/worker_state.ts";
 
 const NOBODY = "tls://10.0.0.9:9" as Address;
 

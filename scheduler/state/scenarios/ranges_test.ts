@@ -14,8 +14,8 @@ import {
 } from "../../../tests/support/scheduler/scheduler_simulation.ts";
 import { levelOf } from "../features/stealing/stealing_costs.ts";
 import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
-import type { TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 const MB = 1e6;
 

@@ -12,11 +12,18 @@ import { decideWorkerNonRootish } from "../placement/placement.ts";
 import { decideWorkerRootish } from "../placement/root_tasks.ts";
 import { addReplica, addToProcessing, exitProcessing, noteProgress } from "../dispatch/worker_accounting.ts";
 import { reportResult, sendTask } from "../dispatch/task_messages.ts";
-import { Exposure, runsBefore, secondsBetween, State, type TaskState, tickOf } from "../model/task_state.ts";
+import {
+  Exposure,
+  runsBefore,
+  secondsBetween,
+  State,
+  type TaskState,
+  tickOf,
+} from "../model/records/task_state.ts";
 import { bytesOn } from "../placement/memory_fit.ts";
 import { noteIsolated, noteUnplaced } from "../placement/suspects.ts";
-import type { WorkerState } from "../model/worker_state.ts";
-import { isRootish, poolOf } from "../model/task_classification.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
+import { isRootish, poolOf } from "../model/records/task_classification.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {

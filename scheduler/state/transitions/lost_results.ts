@@ -14,10 +14,10 @@ import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { frameFromString } from "../../../protocol/framing/frame_strings.ts";
 import { handOver } from "../dispatch/inlined_inputs.ts";
 import { reportResult, reportTask } from "../dispatch/task_messages.ts";
-import type { ClientState } from "../model/client_state.ts";
+import type { ClientState } from "../model/records/client_state.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import { Exposure, State, type TaskState } from "../model/task_state.ts";
-import { poolOf } from "../model/task_classification.ts";
+import { Exposure, State, type TaskState } from "../model/records/task_state.ts";
+import { poolOf } from "../model/records/task_classification.ts";
 import { recommendDependents } from "./assign_and_finish.ts";
 
 /**

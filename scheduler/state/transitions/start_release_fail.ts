@@ -9,10 +9,10 @@ import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { NONE } from "../../../internal/collections/compact_sets.ts";
 import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accounting.ts";
 import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
-import type { TaskFailure } from "../model/task_details.ts";
-import { State, type TaskState } from "../model/task_state.ts";
+import type { TaskFailure } from "../model/records/task_details.ts";
+import { State, type TaskState } from "../model/records/task_state.ts";
 import { mayDefer, noteSeen, planRestoring } from "./lost_results.ts";
-import { poolOf } from "../model/task_classification.ts";
+import { poolOf } from "../model/records/task_classification.ts";
 
 /** Moves a released task to `waiting`, and starts its released dependencies. */
 export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {

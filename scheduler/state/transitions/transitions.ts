@@ -13,8 +13,8 @@ import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_
 import type { Afterwards, SchedulerMachine } from "../model/scheduler_machine.ts";
 import { mayOvertake } from "../placement/root_tasks.ts";
 import { placeSuspects } from "../placement/suspects.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import { State, STATE_NAMES, stateName, type TaskState } from "../model/records/task_state.ts";
 import {
   erredReleased,
   forget,

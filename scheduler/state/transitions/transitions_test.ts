@@ -1,8 +1,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvalidTransition } from "../../../runtime/machine/story.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
-import { NO_DETAILS } from "../model/task_details.ts";
-import { State } from "../model/task_state.ts";
+import { NO_DETAILS } from "../model/records/task_details.ts";
+import { State } from "../model/records/task_state.ts";
 import { transition } from "./transitions.ts";
 import { machineOf, SchedulerState } from "../scheduler_state.ts";
 

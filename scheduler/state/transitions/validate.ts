@@ -5,10 +5,10 @@ import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Check } from "../model/feature_hooks.ts";
 import { isWorkerFull } from "../placement/worker_load.ts";
-import type { WorkerPool } from "../model/worker_pool.ts";
-import type { TaskGroup } from "../model/task_group.ts";
-import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { WorkerPool } from "../model/records/worker_pool.ts";
+import type { TaskGroup } from "../model/records/task_group.ts";
+import { State, STATE_NAMES, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 import { hasResources, mayRun } from "../placement/constraints.ts";
 
 /**

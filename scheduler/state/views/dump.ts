@@ -5,15 +5,15 @@
 
 import { keyText, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
-import type { ClientState } from "../model/client_state.ts";
+import type { ClientState } from "../model/records/client_state.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import { isActorOf } from "../handlers/worker_membership.ts";
-import { memoryOf } from "../model/worker_memory.ts";
+import { memoryOf } from "../model/records/worker_memory.ts";
 import { occupancy } from "../placement/worker_load.ts";
-import type { TaskFailure } from "../model/task_details.ts";
-import type { TaskGroup } from "../model/task_group.ts";
-import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
-import type { WorkerState } from "../model/worker_state.ts";
+import type { TaskFailure } from "../model/records/task_details.ts";
+import type { TaskGroup } from "../model/records/task_group.ts";
+import { State, STATE_NAMES, type TaskState } from "../model/records/task_state.ts";
+import type { WorkerState } from "../model/records/worker_state.ts";
 
 /** Fields by name. */
 type Fields = Readonly<Record<string, unknown>>;

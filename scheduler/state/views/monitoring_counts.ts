@@ -3,8 +3,8 @@
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { MoveTotals } from "../features/stealing/stealing_costs.ts";
-import type { PrefixTotals } from "../model/task_group.ts";
-import { State } from "../model/task_state.ts";
+import type { PrefixTotals } from "../model/records/task_group.ts";
+import { State } from "../model/records/task_state.ts";
 import type { Features } from "../features/features.ts";
 
 /** Counts of workers and tasks. */

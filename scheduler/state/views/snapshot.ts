@@ -6,8 +6,8 @@
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
 import type { Span } from "../model/spans.ts";
-import type { StateName, TaskState } from "../model/task_state.ts";
-import { describeWorker, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";
+import type { StateName, TaskState } from "../model/records/task_state.ts";
+import { describeWorker, type WorkerDescription, type WorkerState } from "../model/records/worker_state.ts";
 
 /** A task. */
 export interface TaskSnapshot {

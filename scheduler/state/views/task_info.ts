@@ -2,9 +2,9 @@
 
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
 import type { SchedulerMachine } from "../model/scheduler_machine.ts";
-import type { TaskFailure } from "../model/task_details.ts";
+import type { TaskFailure } from "../model/records/task_details.ts";
 import type { Members } from "../../../internal/collections/compact_sets.ts";
-import type { StateName, TaskState } from "../model/task_state.ts";
+import type { StateName, TaskState } from "../model/records/task_state.ts";
 import { type Caller, failureFor } from "../model/ownership.ts";
 
 /** Maximum number of tasks or clients in each list. */

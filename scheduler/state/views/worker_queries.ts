@@ -14,7 +14,7 @@ import {
   expiryText,
   type WorkerDescription,
   type WorkerState,
-} from "../model/worker_state.ts";
+} from "../model/records/worker_state.ts";
 import { totalOccupancy } from "../placement/worker_load.ts";
 
 /** Read-only access to the workers of a state machine. */

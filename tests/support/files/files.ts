@@ -1,9 +1,14 @@
 /** Temporary folders, and reading a source without a cluster, for the tests of storage and file formats. */
 
-import type { SinkOptions, SkippedRow, SourceOptions, Split } from "../../../formats/common/format.ts";
-import { sinkOf, sourceOf } from "../../../formats/options.ts";
-import { cutSplit, planSplits, readSplit } from "../../../formats/read.ts";
-import { stagedUrl, writePart } from "../../../formats/write.ts";
+import type {
+  SinkOptions,
+  SkippedRow,
+  SourceOptions,
+  Split,
+} from "../../../collections/formats/common/format.ts";
+import { sinkOf, sourceOf } from "../../../collections/formats/options.ts";
+import { cutSplit, planSplits, readSplit } from "../../../collections/formats/read.ts";
+import { stagedUrl, writePart } from "../../../collections/formats/write.ts";
 
 /** A temporary folder that is deleted when it is disposed. */
 export class Folder implements Disposable {

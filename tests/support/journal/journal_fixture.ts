@@ -20,7 +20,7 @@ import type { JournalRow, RowChange } from "../../../scheduler/journal/store.ts"
 import type { Answer, SchedulerEvent } from "../../../scheduler/state/model/effects.ts";
 import type { Fact } from "../../../scheduler/state/model/journal_facts.ts";
 import type { ClientMessage, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
-import type { TaskState } from "../../../scheduler/state/model/task_state.ts";
+import type { TaskState } from "../../../scheduler/state/model/records/task_state.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import { SHIPPED_OPTIONS } from "../scheduler/scheduler_driver.ts";
 import { A, ALICE, status } from "../scheduler/scheduler_fixture.ts";

@@ -19,7 +19,7 @@ import type { Effects } from "../../../scheduler/state/model/effects.ts";
 import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import { machineOf, type SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import type { ExtensionRequest } from "../../../scheduler/state/model/extension_requests.ts";
-import type { WorkerInfo } from "../../../scheduler/state/model/worker_state.ts";
+import type { WorkerInfo } from "../../../scheduler/state/model/records/worker_state.ts";
 import type { ClientMessage, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import { SHIPPED_OPTIONS } from "./scheduler_driver.ts";
 import { A, ALICE, B, BOB } from "./scheduler_fixture.ts";

@@ -25,7 +25,7 @@ import { standardArguments, type StandardOptions } from "../../../scheduler/driv
 import type { SchedulerMachine } from "../../../scheduler/state/model/scheduler_machine.ts";
 import type { RetireOptions, SchedulerStimulus } from "../../../scheduler/state/model/stimulus.ts";
 import { machineOf, SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
-import type { WorkerInfo } from "../../../scheduler/state/model/worker_state.ts";
+import type { WorkerInfo } from "../../../scheduler/state/model/records/worker_state.ts";
 import type { Features } from "../../../scheduler/state/features/features.ts";
 
 /** The options of the state machine of a scheduler that is started without any setting. */

@@ -8,7 +8,7 @@ import type { Program } from "./program.ts";
 import type { SchedulerMember } from "./scheduler_member.ts";
 import type { WorkerMember } from "./worker_member.ts";
 import { check } from "../../../testing/world/world.ts";
-import { KEPT_INPUTS } from "../../../scheduler/state/model/kept_inputs.ts";
+import { KEPT_INPUTS } from "../../../scheduler/state/model/records/kept_inputs.ts";
 import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 
 /** Most time between two signs of life of a worker that nothing is done to, as a share of what is allowed. */

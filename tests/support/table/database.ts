@@ -2,8 +2,8 @@
 
 import type { Submitter } from "../../../mod.ts";
 import { query, readParquet, type Table } from "../../../table.ts";
-import { type Limits, overrideLimits } from "../../../table/limits.ts";
-import { identifier, literal } from "../../../table/tasks/common/sql_text.ts";
+import { type Limits, overrideLimits } from "../../../collections/table/graph/limits.ts";
+import { identifier, literal } from "../../../collections/table/tasks/common/sql_text.ts";
 import { openReference, type Reference } from "./reference.ts";
 import { type Expected, expectedOf } from "./statement_results.ts";
 

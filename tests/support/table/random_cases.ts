@@ -1,7 +1,7 @@
 /** The random statements that tests run. `TABLE_SEED` chooses others, and `TABLE_RUNS` their number. */
 
 import * as fc from "fast-check";
-import type { Limits } from "../../../table/limits.ts";
+import type { Limits } from "../../../collections/table/graph/limits.ts";
 import { randomStatement } from "./random_statements.ts";
 
 /** A statement, with what it runs on. */

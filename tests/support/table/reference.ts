@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { Row, Table } from "../../../table.ts";
-import { type Chunk, DUCKDB, type Vector } from "../../../table/tasks/engine/duckdb.ts";
+import { type Chunk, DUCKDB, type Vector } from "../../../collections/table/tasks/engine/duckdb.ts";
 
 /** A database. Its values are converted by the binding, and not by this package. */
 export interface Reference extends Disposable {

@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { column, type Row, sql, type Table } from "../../../table.ts";
-import { identifier } from "../../../table/tasks/common/sql_text.ts";
+import { identifier } from "../../../collections/table/tasks/common/sql_text.ts";
 import { assertRowsAmong, assertSameRows, type Reference } from "./reference.ts";
 
 /** What one DuckDB gives for a statement. */

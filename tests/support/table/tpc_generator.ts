@@ -1,6 +1,6 @@
 /** Writes the tables and the queries of a TPC benchmark with one of DuckDB's extensions. `tpc.ts` runs it. */
 
-import { literal } from "../../../table/tasks/common/sql_text.ts";
+import { literal } from "../../../collections/table/tasks/common/sql_text.ts";
 
 const FILES_PER_TABLE = 3;
 

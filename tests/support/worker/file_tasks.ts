@@ -8,7 +8,7 @@ import {
   partsIn,
   pathOfPart,
   type RangeOf,
-} from "../../../collection/tasks/parts.ts";
+} from "../../../collections/common/tasks/parts.ts";
 import { taskFiles } from "../../../runtime/memory/task_files.ts";
 
 /** Returns one part for each size: a file whose bytes are all `fill` plus its number. The empty have none. */

@@ -51,14 +51,11 @@ const REFUSED_MS = 1000;
 
 /** The folders of this package with the code that Bags and Tables load. Sandboxed tasks may read them. */
 const COLLECTION_FOLDERS: readonly URL[] = [
-  "bag",
-  "collection",
-  "formats",
+  "collections",
   "internal",
   "protocol",
   "runtime/memory",
   "storage",
-  "table",
   ...IS_COMPILED ? ["vendor"] : [],
 ]
   .map((name) => new URL(`${name}/`, PACKAGE));

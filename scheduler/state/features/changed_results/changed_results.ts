@@ -18,11 +18,11 @@ import { stepsOf } from "../../../../protocol/messages/types/collection_tasks.ts
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { functionName } from "../../../../protocol/messages/functions/function_name.ts";
 import { finishRun } from "../../handlers/worker_stimuli.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { ClientState } from "../../model/records/client_state.ts";
 import { ResultChanged } from "../../model/errors.ts";
 import type { ChangedResultHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { Exposure, State, type TaskState, withDependents } from "../../model/task_state.ts";
+import { Exposure, State, type TaskState, withDependents } from "../../model/records/task_state.ts";
 import { discardResult, isRepeatable, noteSeen } from "../../transitions/lost_results.ts";
 import { runTransitions, transition } from "../../transitions/transitions.ts";
 

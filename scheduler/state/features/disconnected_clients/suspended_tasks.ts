@@ -3,7 +3,7 @@
  * called suspended. The set is updated incrementally, and costs nothing while all clients are connected.
  */
 
-import { State, type TaskState } from "../../model/task_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
 
 /** The suspended tasks. Whoever changes a task's state, clients or waiters must call `touch`. */
 export class SuspendedTasks {

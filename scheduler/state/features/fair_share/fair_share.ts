@@ -15,10 +15,10 @@
  */
 
 import { assert } from "../../../../internal/assert.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { ClientState } from "../../model/records/client_state.ts";
 import type { FairShareHooks, Place } from "../../model/feature_hooks.ts";
-import { isRootish } from "../../model/task_classification.ts";
-import type { Rank, TaskState } from "../../model/task_state.ts";
+import { isRootish } from "../../model/records/task_classification.ts";
+import type { Rank, TaskState } from "../../model/records/task_state.ts";
 
 /**
  * Maximum number of `PriorityLine`s (task orders, one per user priority) that are remembered, and of graph

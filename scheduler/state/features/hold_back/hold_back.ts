@@ -14,10 +14,10 @@
 import type { KeyedReport, RetryAfter } from "../../../../protocol/messages/streams/running_tasks.ts";
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Check, Feature, HoldBackHooks } from "../../model/feature_hooks.ts";
-import { lacksDirectInput } from "../../model/transfer_routes.ts";
+import { lacksDirectInput } from "../../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import type { SuspendedTasks } from "../disconnected_clients/suspended_tasks.ts";
 import type { Limiters } from "../limits/limiters.ts";
 import type { DirectCopies } from "../reachability/direct_copies.ts";

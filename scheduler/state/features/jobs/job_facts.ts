@@ -9,7 +9,7 @@
 import { assert } from "../../../../internal/assert.ts";
 import type { JobId } from "../../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
-import { type Counter, Job } from "../../model/job.ts";
+import { type Counter, Job } from "../../model/jobs/job.ts";
 import type { CounterFact, JobFact } from "../../model/journal_facts.ts";
 
 /** Returns the fact of a job, without its failures. */

@@ -4,7 +4,7 @@ import { StringMap } from "../../../../internal/collections/string_map.ts";
 import { fnv1a } from "../../../../internal/hash.ts";
 import type { JobId } from "../../../../protocol/messages/monitoring/jobs.ts";
 import type { ProgramId } from "../../../../protocol/messages/types/programs.ts";
-import { Job, type JobOrigin } from "../../model/job.ts";
+import { Job, type JobOrigin } from "../../model/jobs/job.ts";
 
 /**
  * Number of ended jobs that are kept: so many detached ones, and so many others. They are counted apart, so

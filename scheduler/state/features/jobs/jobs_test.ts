@@ -5,7 +5,7 @@ import { encodeError } from "../../../../protocol/values/errors/remote_error.ts"
 import { JobsFixture, nonZero } from "../../../../tests/support/scheduler/jobs_fixture.ts";
 import { A, B } from "../../../../tests/support/scheduler/scheduler_fixture.ts";
 import { pythonGraph } from "../../../../tests/support/scheduler/scheduler_simulation.ts";
-import { FAILURES_MAX, FUNCTIONS_MAX, NAME_MAX, SLOWEST_MAX } from "../../model/job.ts";
+import { FAILURES_MAX, FUNCTIONS_MAX, NAME_MAX, SLOWEST_MAX } from "../../model/jobs/job.ts";
 import { ENDED_MAX } from "./job_registry.ts";
 
 const BAD = new RangeError("bad row");

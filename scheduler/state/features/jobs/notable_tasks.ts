@@ -13,9 +13,9 @@ import {
   NAME_MAX,
   SLOWEST_MAX,
   type Tally,
-} from "../../model/job.ts";
-import type { ErrorPayload } from "../../model/task_details.ts";
-import type { TaskState } from "../../model/task_state.ts";
+} from "../../model/jobs/job.ts";
+import type { ErrorPayload } from "../../model/records/task_details.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
 
 /** Maximum characters of a kept error. */
 const ERROR_MAX = 4000;

@@ -3,8 +3,8 @@
 import type { StepRows } from "../../../../protocol/messages/monitoring/jobs.ts";
 import { type RowsCounted, STEPS_MAX } from "../../../../protocol/messages/streams/running_tasks.ts";
 import { shortened } from "../../../../internal/shortened.ts";
-import { type Job, NAME_MAX } from "../../model/job.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import { type Job, NAME_MAX } from "../../model/jobs/job.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
 
 /** The rows of a task's latest run. */
 interface RunRows {

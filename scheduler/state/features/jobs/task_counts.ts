@@ -4,8 +4,8 @@
  */
 
 import type { Check } from "../../model/feature_hooks.ts";
-import type { Counter, Job, Tally } from "../../model/job.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
+import type { Counter, Job, Tally } from "../../model/jobs/job.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
 
 /**
  * Returns the counter for a task's present state, given the one that it had. A task counts as cancelled

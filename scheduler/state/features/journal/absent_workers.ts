@@ -10,7 +10,7 @@ import type { SchedulerCommand } from "../../../../protocol/messages/streams/sch
 import { removeWorker } from "../../handlers/worker_membership.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { AddWorker } from "../../model/stimulus.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import type { CommandGate } from "./command_gate.ts";
 
 /** Seconds that the listed workers have to rejoin. They try at least every two seconds. */

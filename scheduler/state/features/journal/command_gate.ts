@@ -7,7 +7,7 @@ import { Fifo } from "../../../../internal/collections/fifo.ts";
 import type { SchedulerCommand } from "../../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Effects } from "../../model/effects.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 
 /** A point in the sequence of commits. */
 interface Progress {

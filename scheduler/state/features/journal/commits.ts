@@ -20,12 +20,12 @@ import { StringMap, StringSet } from "../../../../internal/collections/string_ma
 import type { Address, Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { inMemoryReport, markIfUncommitted, reportToWanters } from "../../dispatch/task_messages.ts";
 import { freeResult } from "../../dispatch/worker_accounting.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { ClientState } from "../../model/records/client_state.ts";
 import type { Journal } from "../../model/journal.ts";
 import type { FactChange, FactId, FactKind, FactValue } from "../../model/journal_facts.ts";
-import type { TaskDetails } from "../../model/task_details.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { TaskDetails } from "../../model/records/task_details.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { CommandGate } from "./command_gate.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
 import { clientFact, schedulerFact, workerFact } from "./peer_facts.ts";

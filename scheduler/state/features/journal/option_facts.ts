@@ -7,7 +7,12 @@ import { assert } from "../../../../internal/assert.ts";
 import type { ClientId } from "../../../../protocol/messages/types/field_validators.ts";
 import type { RetryPolicy } from "../../../../protocol/messages/types/retry_policy.ts";
 import type { FailureFact, LimitFact, RetryPolicyFact, TaskOptionsFact } from "../../model/journal_facts.ts";
-import { type LimitSpec, limitSpecOf, TaskDetails, type TaskFailure } from "../../model/task_details.ts";
+import {
+  type LimitSpec,
+  limitSpecOf,
+  TaskDetails,
+  type TaskFailure,
+} from "../../model/records/task_details.ts";
 
 /** Returns the stored form of the options with which tasks were submitted. */
 export function optionsFact(details: TaskDetails): TaskOptionsFact {

@@ -1,10 +1,10 @@
 /** Converts the scheduler's counters, clients and workers to facts, and back. */
 
 import { enlistWorker } from "../../handlers/worker_membership.ts";
-import { ClientState } from "../../model/client_state.ts";
+import { ClientState } from "../../model/records/client_state.ts";
 import type { ClientFact, SchedulerFact, StoredFacts, WorkerFact } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
 
 /**

@@ -10,9 +10,9 @@ import { addReplica, addToProcessing } from "../../dispatch/worker_accounting.ts
 import { wantTask } from "../../handlers/graph.ts";
 import { ActorLost } from "../../model/errors.ts";
 import type { ProgressFact, StoredFacts, TaskHistoryFact, TasksFact } from "../../model/journal_facts.ts";
-import type { TaskFailure } from "../../model/task_details.ts";
-import { State, type TaskState, tickOf } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { TaskFailure } from "../../model/records/task_details.ts";
+import { State, type TaskState, tickOf } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
 import { restoredFailure, restoredOptions } from "./option_facts.ts";
 import { restoreFlags } from "./result_facts.ts";

@@ -9,7 +9,7 @@ import { REJOIN_SECONDS } from "./absent_workers.ts";
 import { machineOf } from "../../scheduler_state.ts";
 import type { TaskFinished } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { rangeName } from "../../../../protocol/messages/types/part_ranges.ts";
-import { inputBytes, type TaskState } from "../../model/task_state.ts";
+import { inputBytes, type TaskState } from "../../model/records/task_state.ts";
 
 function commitAndRestart(f: JournalFixture): void {
   f.commit();

@@ -2,7 +2,7 @@
 
 import { type ProgressFact, RESULT_FLAGS } from "../../model/journal_facts.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { Exposure, State, type TaskState } from "../../model/task_state.ts";
+import { Exposure, State, type TaskState } from "../../model/records/task_state.ts";
 import { noteSeen } from "../../transitions/lost_results.ts";
 
 const { computed, seen, deferred, changed, scattered, started } = RESULT_FLAGS;

@@ -14,9 +14,9 @@ import type {
   TaskOptionsFact,
   TasksFact,
 } from "../../model/journal_facts.ts";
-import type { TaskDetails } from "../../model/task_details.ts";
-import type { TaskGroup } from "../../model/task_group.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
+import type { TaskDetails } from "../../model/records/task_details.ts";
+import type { TaskGroup } from "../../model/records/task_group.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
 import { counterFacts } from "../jobs/job_facts.ts";
 import type { JournaledMachine } from "./journaled_machine.ts";
 import { failureFact, optionsFact } from "./option_facts.ts";

@@ -17,9 +17,9 @@
 import { assert } from "../../../../internal/assert.ts";
 import { Heap } from "../../../../internal/collections/heap.ts";
 import type { Rate } from "../../../../protocol/messages/types/task_limit.ts";
-import { TaskQueue } from "../../model/task_collections.ts";
-import type { LimitSpec } from "../../model/task_details.ts";
-import { runsBefore, type TaskState } from "../../model/task_state.ts";
+import { TaskQueue } from "../../model/records/task_collections.ts";
+import type { LimitSpec } from "../../model/records/task_details.ts";
+import { runsBefore, type TaskState } from "../../model/records/task_state.ts";
 import type { Loan } from "./loan.ts";
 
 /** Seconds by which the even spacing of permits catches up, because timers are coarse and fire late. */

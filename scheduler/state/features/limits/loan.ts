@@ -1,8 +1,8 @@
 /** The permits that a limiter lends to one running task, one for each of its calls. */
 
 import type { PermitsUsed } from "../../../../protocol/messages/streams/running_tasks.ts";
-import type { LimitSpec } from "../../model/task_details.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import type { LimitSpec } from "../../model/records/task_details.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
 
 /** Maximum number of permits that a task can wait for. It asks for the rest with its next report. */
 const WAITING_MAX = 10_000;

@@ -5,11 +5,11 @@
  */
 
 import type { Check, DirectCopyHooks, Feature } from "../../model/feature_hooks.ts";
-import { isClosedToPython, lacksDirectInput } from "../../model/transfer_routes.ts";
+import { isClosedToPython, lacksDirectInput } from "../../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import { memoryUsed } from "../../model/worker_memory.ts";
-import { stays, type WorkerState } from "../../model/worker_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import { memoryUsed } from "../../model/records/worker_memory.ts";
+import { stays, type WorkerState } from "../../model/records/worker_state.ts";
 import { AcquireReplicasBatch } from "../../replicas/acquire_replicas_batch.ts";
 import { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
 import { settle } from "../../transitions/transitions.ts";

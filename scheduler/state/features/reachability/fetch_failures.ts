@@ -7,11 +7,11 @@ import { takeBack } from "../../dispatch/chain_pipelining.ts";
 import { freeValue, isToFetch } from "../../dispatch/worker_accounting.ts";
 import { isLate } from "../../handlers/worker_membership.ts";
 import type { FeatureHooks } from "../../model/feature_hooks.ts";
-import { allSourcesFor, canDial } from "../../model/transfer_routes.ts";
+import { allSourcesFor, canDial } from "../../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Unreachable } from "../../model/stimulus.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import type { Reachability } from "./reachability.ts";
 import { canComputeAgain, computeAgain } from "./unreachable_inputs.ts";
 

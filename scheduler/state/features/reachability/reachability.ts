@@ -8,10 +8,10 @@ import { assert } from "../../../../internal/assert.ts";
 import { credentialOf } from "../../../../protocol/messages/types/access_grant.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Feature, ReachabilityHooks, Reader } from "../../model/feature_hooks.ts";
-import { allSourcesFor } from "../../model/transfer_routes.ts";
+import { allSourcesFor } from "../../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { takeDetour } from "./unreachable_inputs.ts";
 
 /**

@@ -3,8 +3,8 @@ import { joinedIdentity } from "../../../../protocol/messages/types/access_grant
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
 import type { Reachability } from "./reachability.ts";
 import type { Reader } from "../../model/feature_hooks.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { SchedulerDriver } from "../../../../tests/support/scheduler/scheduler_driver.ts";
 
 function workerState(name: string, owner: string): WorkerState {

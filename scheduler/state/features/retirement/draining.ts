@@ -7,12 +7,12 @@
 import { assert } from "../../../../internal/assert.ts";
 import type { WorkerStatus } from "../../../../protocol/messages/types/field_validators.ts";
 import { isActorOf } from "../../handlers/worker_membership.ts";
-import { isExpendable } from "../../model/kept_inputs.ts";
+import { isExpendable } from "../../model/records/kept_inputs.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import { memoryUsed } from "../../model/worker_memory.ts";
-import type { WorkerPool } from "../../model/worker_pool.ts";
-import { stays, type WorkerState } from "../../model/worker_state.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import { memoryUsed } from "../../model/records/worker_memory.ts";
+import type { WorkerPool } from "../../model/records/worker_pool.ts";
+import { stays, type WorkerState } from "../../model/records/worker_state.ts";
 import { AcquireReplicasBatch } from "../../replicas/acquire_replicas_batch.ts";
 import { Receivers } from "../../replicas/receivers.ts";
 import type { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";

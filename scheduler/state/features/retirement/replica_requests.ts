@@ -1,7 +1,7 @@
 /** Tracks the replicas that were requested to drain a retiring worker, or for Python tasks. */
 
-import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 
 interface Copy {
   readonly receiver: WorkerState;

@@ -11,9 +11,13 @@ import { changeStatus } from "../../handlers/worker_stimuli.ts";
 import type { Check, Feature, RetirementHooks } from "../../model/feature_hooks.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { Retire, RetireOptions } from "../../model/stimulus.ts";
-import { poolOf } from "../../model/task_classification.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import { describeWorker, type WorkerDescription, type WorkerState } from "../../model/worker_state.ts";
+import { poolOf } from "../../model/records/task_classification.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import {
+  describeWorker,
+  type WorkerDescription,
+  type WorkerState,
+} from "../../model/records/worker_state.ts";
 import { isPossibleWorker, possibleWorkers } from "../../placement/constraints.ts";
 import { ReplicaRetrySchedule } from "../../replicas/replica_retry_schedule.ts";
 import { settle } from "../../transitions/transitions.ts";

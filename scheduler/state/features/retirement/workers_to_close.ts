@@ -3,10 +3,10 @@
 import { StringSet } from "../../../../internal/collections/string_map.ts";
 import { sum } from "../../../../internal/sum.ts";
 import type { Address } from "../../../../protocol/messages/types/field_validators.ts";
-import { expendableBytes } from "../../model/kept_inputs.ts";
+import { expendableBytes } from "../../model/records/kept_inputs.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
 import type { DownscaleOptions, RetireOptions } from "../../model/stimulus.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { hostsActors } from "./draining.ts";
 
 /**

@@ -7,7 +7,7 @@ import { retryDelayOf } from "../../../../protocol/messages/types/retry_policy.t
 import { decodeError } from "../../../../protocol/values/errors/remote_error.ts";
 import type { Feature, RetryHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
 import { settle } from "../../transitions/transitions.ts";
 
 /** A task that is waiting out its retry delay. */

@@ -10,12 +10,12 @@ import type { WaitingFacts } from "../../../../protocol/messages/monitoring/clus
 import type { Key } from "../../../../protocol/messages/types/field_validators.ts";
 import { onlyExpired } from "../../handlers/expired_workers.ts";
 import { MEMORY_CURE } from "../../model/errors.ts";
-import type { Job } from "../../model/job.ts";
+import type { Job } from "../../model/jobs/job.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { poolOf } from "../../model/task_classification.ts";
-import type { TaskState } from "../../model/task_state.ts";
-import type { WorkerPool } from "../../model/worker_pool.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import { poolOf } from "../../model/records/task_classification.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
+import type { WorkerPool } from "../../model/records/worker_pool.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../placement/constraints.ts";
 import { waitsForIsolation } from "../../placement/suspects.ts";
 import { jobsOf } from "../jobs/task_counts.ts";

@@ -7,11 +7,11 @@
 import { assert } from "../../../../internal/assert.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import { endExpiredStalls } from "../../handlers/expired_workers.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { ClientState } from "../../model/records/client_state.ts";
 import type { Feature, StallWarningHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { settle } from "../../transitions/transitions.ts";
 import {
   blockOf,

@@ -7,8 +7,8 @@ import { assert } from "../../../../internal/assert.ts";
 import { type Runtime, WORKER_FOR } from "../../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { State, type TaskState } from "../../model/task_state.ts";
-import type { WorkerPool } from "../../model/worker_pool.ts";
+import { State, type TaskState } from "../../model/records/task_state.ts";
+import type { WorkerPool } from "../../model/records/worker_pool.ts";
 
 /** Maximum number of waiting tasks that one check examines. */
 export const EXAMINED_MAX = 10_000;

@@ -1,9 +1,9 @@
 /** Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`). */
 
 import { assert } from "../../../../internal/assert.ts";
-import { slowdownOf } from "../../model/transfer_routes.ts";
+import { slowdownOf } from "../../model/records/transfer_routes.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { TaskState } from "../../model/task_state.ts";
+import type { TaskState } from "../../model/records/task_state.ts";
 
 /** Dask's cost levels: the factor by which a task takes longer if its inputs must be fetched first. */
 export const COST_MULTIPLIERS: readonly number[] = Array.from(

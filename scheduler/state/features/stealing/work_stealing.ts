@@ -11,11 +11,11 @@
 import { assert } from "../../../../internal/assert.ts";
 import type { Feature } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { poolOf } from "../../model/task_classification.ts";
-import type { TaskGroup } from "../../model/task_group.ts";
-import { secondsBetween, type TaskState, tickOf } from "../../model/task_state.ts";
-import type { WorkerPool } from "../../model/worker_pool.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import { poolOf } from "../../model/records/task_classification.ts";
+import type { TaskGroup } from "../../model/records/task_group.ts";
+import { secondsBetween, type TaskState, tickOf } from "../../model/records/task_state.ts";
+import type { WorkerPool } from "../../model/records/worker_pool.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import {
   clearlyEarlier,
   holdersOfInputs,

@@ -16,11 +16,11 @@ import { nameBeforeToken } from "../../../../protocol/messages/types/key_split.t
 import { NO_PROGRAM, type ProgramId, programOf } from "../../../../protocol/messages/types/programs.ts";
 import { schedulerFull } from "../../../../protocol/messages/types/scheduler_full.ts";
 import { Pickled } from "../../../../protocol/msgpack/serialized.ts";
-import type { ClientState } from "../../model/client_state.ts";
+import type { ClientState } from "../../model/records/client_state.ts";
 import type { Admission, Check, Feature, TaskMemoryHooks } from "../../model/feature_hooks.ts";
 import type { SchedulerMachine } from "../../model/scheduler_machine.ts";
-import { TaskGroup } from "../../model/task_group.ts";
-import type { MemoryAccount, TaskState } from "../../model/task_state.ts";
+import { TaskGroup } from "../../model/records/task_group.ts";
+import type { MemoryAccount, TaskState } from "../../model/records/task_state.ts";
 
 /** Part of the memory that other programs leave which one program may fill. */
 const SHARE = 0.8;

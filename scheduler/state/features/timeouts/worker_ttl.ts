@@ -7,7 +7,7 @@ import { assert } from "../../../../internal/assert.ts";
 import { heartbeatInterval, removeWorker } from "../../handlers/worker_membership.ts";
 import type { Feature } from "../../model/feature_hooks.ts";
 import type { Afterwards, SchedulerMachine } from "../../model/scheduler_machine.ts";
-import type { WorkerState } from "../../model/worker_state.ts";
+import type { WorkerState } from "../../model/records/worker_state.ts";
 import { settle } from "../../transitions/transitions.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { UnawaitedTasks } from "../../../../client/futures/unawaited_tasks.ts";
 import type { ClientStreamMessage } from "../../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { WorkerStreamMessage } from "../../../../protocol/messages/streams/worker_to_scheduler.ts";
-import { ClientState } from "../../../../scheduler/state/model/client_state.ts";
+import { ClientState } from "../../../../scheduler/state/model/records/client_state.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
 import { Parts, replacing } from "../setting.ts";
 

@@ -10,7 +10,7 @@ import { isSameMinorRelease, VERSION } from "../../../../internal/versions.ts";
 import type { Imported } from "./import_function.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
 
-/** What errors call the owner of the tasks, by the kind of their bodies, which is also their folder. */
+/** What errors call the owner of the tasks, by the kind of their bodies. */
 export const COLLECTIONS: ReadonlyMap<unknown, string> = new Map([
   ["collection", "a Bag or Table"],
   ["bag", "a Bag"],
@@ -24,7 +24,8 @@ export const COLLECTIONS: ReadonlyMap<unknown, string> = new Map([
  */
 export async function importCollectionFunction(body: Readonly<Record<string, unknown>>): Promise<Imported> {
   const { kind, version, export: name, settings } = body;
-  const [what, url] = [COLLECTIONS.get(kind), packageModule(`${kind}/tasks/tasks.ts`)];
+  const folder = kind === "collection" ? "common" : kind;
+  const [what, url] = [COLLECTIONS.get(kind), packageModule(`collections/${folder}/tasks/tasks.ts`)];
   // A journal can hold the tasks of another minor release, which may hash keys or encode pieces differently.
   if (!isSameMinorRelease(version)) {
     throw new FunctionLoadError(
