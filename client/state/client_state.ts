@@ -6,7 +6,7 @@
  */
 
 import { assert, assertTask, unreachable } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import {
   awaitedKeys,
   type ClientStreamMessage,
@@ -102,7 +102,7 @@ export class ClientState {
   #now: number;
   #nextHeartbeat: number;
   #keyRefs = 0;
-  readonly #keys = new KeyTable<Key, KeyRecord>();
+  readonly #keys = new StringMap<Key, KeyRecord>();
   readonly #functions = new FunctionRefcounts();
   readonly #outbox: Outbox;
   /** Sequence number of the last message that the scheduler has acknowledged. */

@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { StringSet } from "../../internal/collections/string_map.ts";
 import {
   type CancelKeys,
   type ClientDesiresKeys,
@@ -91,7 +91,7 @@ export class Outbox {
    */
   #releases: { read?: GrowingRelease; unread?: GrowingRelease } | undefined = undefined;
   /** Keys of the tasks that are queued after the first of `#releases`, and of their inputs. */
-  #behind: KeyTable<Key, 1> | undefined = undefined;
+  #behind: Set<Key> | undefined = undefined;
 
   /** @param sendsAcks Whether the scheduler acknowledges sequence numbers; Dask's does not. */
   constructor(sendsAcks: boolean) {
@@ -134,10 +134,10 @@ export class Outbox {
   }
 
   #noteBehind({ 0: key, 2: references }: TaskRow): void { // hot: per task
-    const behind = this.#behind ??= new KeyTable();
+    const behind = this.#behind ??= new StringSet();
     if (behind.size + references.length >= PASSED_MAX) return this.#endRelease();
-    behind.set(key, 1);
-    for (const { 0: input } of references) behind.set(input, 1);
+    behind.add(key);
+    for (const { 0: input } of references) behind.add(input);
   }
 
   #endRelease(): void {

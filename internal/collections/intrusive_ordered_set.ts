@@ -97,6 +97,27 @@ export abstract class IntrusiveOrderedSet<Task> implements Iterable<Task> {
 
   /** Iterates in insertion order. Tasks may be removed meanwhile; tasks added meanwhile may be skipped. */
   *[Symbol.iterator](): Generator<Task, void, undefined> {
-    for (const ts of this.#items) if (ts !== undefined && this.#indexOf(ts) >= 0) yield ts;
+    const items = this.#items; // compaction replaces the array
+    for (let i = this.#first; i < items.length; i++) {
+      const ts = items[i];
+      if (ts !== undefined && this.#indexOf(ts) >= 0) yield ts;
+    }
+  }
+}
+
+/** An item of an {@linkcode OrderedSet}. */
+export interface Placed {
+  /** Its position, which only the set changes; -1 while it is in no set. */
+  place: number;
+}
+
+/** An {@linkcode IntrusiveOrderedSet} of items that are in one such set at a time. */
+export class OrderedSet<Item extends Placed> extends IntrusiveOrderedSet<Item> {
+  protected override placeOf(item: Item): number { // hot: per task
+    return item.place;
+  }
+
+  protected override setPlace(item: Item, place: number): void { // hot: per task
+    item.place = place;
   }
 }

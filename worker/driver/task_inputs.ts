@@ -5,7 +5,6 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { FilePayload } from "../../runtime/memory/file_frames.ts";
@@ -23,7 +22,7 @@ export class TaskInputs {
   readonly #store: Store;
   readonly #scope: AsyncTaskGroup;
   readonly #executor: Pick<Executor, "readsFiles">;
-  readonly #held = new KeyTable<Key, Held<Stored>>();
+  readonly #held = new StringMap<Key, Held<Stored>>();
   /** Tasks whose inputs are being read from disk. */
   readonly #awaited = new StringMap<Key, Execute>();
 

@@ -14,7 +14,7 @@
 
 import { newSize } from "../../internal/v8/buffer_sizes.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { type Ledger, processLedger } from "../../runtime/memory/ledger.ts";
 import { sum } from "../../internal/sum.ts";
@@ -44,7 +44,7 @@ export class BufferRecycler {
   readonly #readers = new WeakMap<Sized, number>();
   /** Sizes of the large frames in each function's last result, if it had any. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
-  readonly #runs = new KeyTable<Key, Run>();
+  readonly #runs = new StringMap<Key, Run>();
   readonly #ledger: Ledger;
   readonly #unregister: () => void;
 

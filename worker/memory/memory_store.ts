@@ -2,7 +2,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import { processLedger } from "../../runtime/memory/ledger.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { BufferRecycler } from "./buffer_recycler.ts";
@@ -13,7 +13,7 @@ import { type PartRange, rangeOfPayload } from "../../protocol/values/parts.ts";
 /** Keeps all results in memory, so every method is synchronous. */
 export class MemoryStore implements Store {
   readonly recycler: BufferRecycler | undefined;
-  readonly #values = new KeyTable<Key, Serialized>();
+  readonly #values = new StringMap<Key, Serialized>();
   #memory = 0;
 
   /** Creates an empty store. */

@@ -5,7 +5,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { OrderedSet, type Placed } from "../../internal/collections/intrusive_ordered_set.ts";
 import { StringMap } from "../../internal/collections/string_map.ts";
 import { bytesText } from "../../internal/units.ts";
 import { sum } from "../../internal/sum.ts";
@@ -74,6 +74,12 @@ export interface SpillingStoreParts {
   readonly onLost: (key: Key) => void;
 }
 
+/** A result in memory that is large enough to spill. */
+interface Spillable extends Placed {
+  readonly key: Key;
+  readonly value: Serialized;
+}
+
 /** A result that is being read from disk. */
 interface Reading {
   /** Resolves to undefined if the result is lost. */
@@ -90,17 +96,17 @@ export class SpillingStore implements Store, DiskStore {
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
   /** Results that are too small to spill. */
-  readonly #small = new KeyTable<Key, Serialized>();
+  readonly #small = new StringMap<Key, Serialized>();
   /** The results in memory that are large enough to spill. */
-  readonly #large = new KeyTable<Key, Serialized>();
+  readonly #large = new StringMap<Key, Spillable>();
   /** Those of them that are not in use, least recently used first. Spilling the others would free nothing. */
-  readonly #unused = new KeyTable<Key, Serialized>();
+  #unused = new OrderedSet<Spillable>();
   /** Number of tasks and transfers that use each result, if it is large enough to spill. */
-  readonly #users = new KeyTable<Key, number>();
+  readonly #users = new StringMap<Key, number>();
   /** Results on disk. Those that were read back are also in memory. */
-  readonly #spilled = new KeyTable<Key, Spilled>();
+  readonly #spilled = new StringMap<Key, Spilled>();
   /** Results that are both on disk and in memory. */
-  readonly #readBack = new KeyTable<Key, Serialized>();
+  readonly #readBack = new StringMap<Key, Serialized>();
   /** Disk reads in progress. */
   readonly #reading = new StringMap<Key, Reading>();
   readonly traffic: { readonly written: Traffic; readonly read: Traffic } = {
@@ -165,11 +171,11 @@ export class SpillingStore implements Store, DiskStore {
 
   /** Returns the bytes of a result, or of a range; 0 if the store does not have it. */
   sizeOf(name: Key): number {
-    const stored = this.#small.get(name) ?? this.#large.get(name) ?? this.#spilled.get(name);
+    const stored = this.#small.get(name) ?? this.#large.get(name)?.value ?? this.#spilled.get(name);
     const named = stored === undefined ? parseRangeKey(name) : undefined;
     if (named === undefined) return stored?.nbytes ?? 0;
     const { key, range } = named;
-    const whole = this.#small.get(key) ?? this.#large.get(key);
+    const whole = this.#small.get(key) ?? this.#large.get(key)?.value;
     return (whole === undefined ? this.#spilled.get(key)?.range(range) : rangeOfPayload(whole, range))
       ?.nbytes ?? 0;
   }
@@ -186,8 +192,9 @@ export class SpillingStore implements Store, DiskStore {
   #add(key: Key, value: Serialized): void { // hot: per task
     if (value.nbytes < SPILL_BYTES_MIN) this.#small.set(key, value);
     else {
-      this.#large.set(key, value);
-      if (!this.#users.has(key)) this.#unused.set(key, value);
+      const spillable = { key, value, place: -1 };
+      this.#large.set(key, spillable);
+      if (!this.#users.has(key)) this.#unused.add(spillable);
     }
     this.#memory += value.nbytes;
     if (this.#memory > this.#parts.target) this.evict(0);
@@ -243,9 +250,9 @@ export class SpillingStore implements Store, DiskStore {
   }
 
   delete(key: Key): void { // hot: per task
-    const value = this.#small.get(key) ?? this.#large.get(key);
+    const value = this.#small.get(key) ?? this.#large.get(key)?.value;
     if (value !== undefined) {
-      if (!this.#small.delete(key) && this.#large.delete(key)) this.#unused.delete(key);
+      if (!this.#small.delete(key)) this.#deleteLarge(key);
       this.#noteLeft(value);
     }
     if (this.#spilled.size === 0) return;
@@ -253,6 +260,11 @@ export class SpillingStore implements Store, DiskStore {
     if (spilled === undefined) return;
     if (value === undefined) this.#disk -= spilled.nbytes;
     this.#dropFiles(key, spilled);
+  }
+
+  #deleteLarge(key: Key): void {
+    this.#unused.delete(this.#large.get(key) as Spillable);
+    this.#large.delete(key);
   }
 
   /** Forgets the copy of a result on disk. */
@@ -265,8 +277,9 @@ export class SpillingStore implements Store, DiskStore {
 
   /** See {@linkcode Store.clear}. Files stay until the store is disposed. */
   clear(): void {
-    const tables = [this.#small, this.#large, this.#unused, this.#spilled, this.#readBack, this.#reading];
+    const tables = [this.#small, this.#large, this.#spilled, this.#readBack, this.#reading];
     for (const table of tables) table.clear();
+    this.#unused = new OrderedSet();
     processLedger.noteDropped(this.#memory);
     this.#memory = this.#disk = 0;
   }
@@ -277,12 +290,13 @@ export class SpillingStore implements Store, DiskStore {
     let isWhole = true;
     for (const key of keys) {
       const small = this.#small.get(key);
-      const stored = small ?? this.#large.get(key) ?? this.#read(key);
+      const large = small === undefined ? this.#large.get(key) : undefined;
+      const stored = small ?? large?.value ?? this.#read(key);
       const value = stored ?? this.#takeRange(key);
       if (value === undefined) continue;
       if (small === undefined && stored !== undefined) {
         this.#users.set(key, (this.#users.get(key) ?? 0) + 1);
-        this.#unused.delete(key);
+        if (large !== undefined) this.#unused.delete(large);
         used.push(key);
       }
       if (value instanceof Promise) isWhole = false;
@@ -326,7 +340,7 @@ export class SpillingStore implements Store, DiskStore {
     try {
       for (let at = 0; at < stored.length; at += FILE_RESULTS_MAX) {
         const batch = stored.slice(at, at + FILE_RESULTS_MAX).flatMap((key) => {
-          const value = this.#spilled.has(key) ? undefined : this.#large.get(key);
+          const value = this.#spilled.has(key) ? undefined : this.#large.get(key)?.value;
           return value === undefined ? [] : [[key, value] as const];
         });
         if (!this.hasRoom(sum(batch, ([, { nbytes }]) => nbytes))) break;
@@ -389,8 +403,8 @@ export class SpillingStore implements Store, DiskStore {
         continue;
       }
       this.#users.delete(key);
-      const value = this.#large.get(key);
-      if (value !== undefined) this.#unused.set(key, value);
+      const large = this.#large.get(key);
+      if (large !== undefined) this.#unused.add(large);
     }
     if (this.#memory > this.#parts.target) this.evict(0);
   }
@@ -426,7 +440,7 @@ export class SpillingStore implements Store, DiskStore {
     const named = parseRangeKey(name);
     if (named === undefined) return undefined;
     const { key, range } = named;
-    const [whole, spilled] = [this.#small.get(key) ?? this.#large.get(key), this.#spilled.get(key)];
+    const [whole, spilled] = [this.#small.get(key) ?? this.#large.get(key)?.value, this.#spilled.get(key)];
     if (whole !== undefined) return sharedRange(whole, range, this.recycler);
     return spilled && this.#readFrom(key, spilled, spilled.range(range)).then((value) => {
       processLedger.noteDropped(value.nbytes); // it is garbage as soon as the caller is done
@@ -475,7 +489,7 @@ export class SpillingStore implements Store, DiskStore {
     for (const [key, value] of this.#readBack) {
       if (this.#memory <= this.#parts.target && this.#excess === 0) break;
       assert(this.#large.has(key), "A result that was read back is not in memory");
-      if (this.#unused.has(key)) this.#drop(key, value);
+      if (!this.#users.has(key)) this.#drop(key, value);
     }
     this.#excess = 0;
   }
@@ -510,7 +524,7 @@ export class SpillingStore implements Store, DiskStore {
     let isFull = false;
     const { maxSpill } = this.#parts;
     const written = this.folder.nbytes;
-    for (const [key, value] of this.#unused) {
+    for (const { key, value } of this.#unused) {
       if (left <= 0 || size >= FILE_BYTES || batch.length >= FILE_RESULTS_MAX) break;
       left -= value.nbytes;
       if (this.#spilled.has(key)) {
@@ -541,9 +555,9 @@ export class SpillingStore implements Store, DiskStore {
       const spilled = written[i];
       assert(spilled !== undefined, "A written result has no location on disk");
       this.recycler?.noteDone(value);
-      if (this.#large.get(key) === value && !this.#spilled.has(key)) {
+      if (this.#large.get(key)?.value === value && !this.#spilled.has(key)) {
         this.#spilled.set(key, spilled);
-        if (this.#unused.has(key)) this.#drop(key, value);
+        if (!this.#users.has(key)) this.#drop(key, value);
         else this.#readBack.set(key, value); // taken meanwhile
       } else {
         spilled.free(); // deleted, replaced or written meanwhile
@@ -560,8 +574,7 @@ export class SpillingStore implements Store, DiskStore {
   /** Drops the in-memory copy of a result that is on disk. */
   #drop(key: Key, value: Serialized): void {
     assert(this.#spilled.has(key), "Evicting a result that is not on disk");
-    this.#large.delete(key);
-    this.#unused.delete(key);
+    this.#deleteLarge(key);
     this.#readBack.delete(key);
     this.#noteLeft(value);
     this.#disk += value.nbytes;

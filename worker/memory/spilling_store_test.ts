@@ -10,7 +10,7 @@ import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import { removeStaleDirectories } from "../../runtime/memory/scratch_directory.ts";
 
-/** A store with a target of 10 kB, and its own spill directory. */
+/** A store with a target of 10 kB by default, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {
   readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
   readonly scope = new AsyncTaskGroup();
@@ -18,12 +18,12 @@ class Fixture extends AsyncDisposableStack {
   /** Keys of results that could not be read. */
   readonly lost: Key[] = [];
 
-  constructor(maxSpill = Infinity, clock: Clock = systemClock) {
+  constructor(maxSpill = Infinity, clock: Clock = systemClock, target = 10_000) {
     super();
     const folder = new SpillFolder(this.parent);
     this.store = new SpillingStore({
       folder,
-      target: 10_000,
+      target,
       maxSpill,
       scope: this.scope,
       clock,
@@ -318,4 +318,14 @@ Deno.test("SpillingStore delays uploads while spilling is far behind, until it c
     // After a time-out, the small value may or may not have been written.
     if (end !== "late") assert(store.nbytes.disk > 0, end);
   }
+});
+
+Deno.test("SpillingStore stays fast when one result is taken again and again among many others", async () => {
+  const count = 270_000; // it takes minutes if a Map keeps the order of use
+  await using fixture = new Fixture(Infinity, systemClock, Infinity);
+  const { store } = fixture;
+  const value = valueOf(300, 1);
+  for (let i = 0; i < count; i++) store.set(key(`x-${i}`), value);
+  for (let i = 0; i < count; i++) (store.take([key("x-0")]) as Disposable)[Symbol.dispose]();
+  assertEquals(store.size, count);
 });

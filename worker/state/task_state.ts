@@ -5,7 +5,6 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/collections/heap.ts";
-import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordered_set.ts";
 import { type Members, NONE } from "../../internal/collections/compact_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import type { RequestedPermissions } from "../../protocol/messages/types/sandbox.ts";
@@ -158,7 +157,7 @@ export class TaskState implements HeapItem {
   generation: number;
   /** Position in the heap of ready tasks; maintained by that heap. */
   heapIndex: number = -1;
-  /** Position in a {@linkcode ActiveTaskSet} set; maintained by that set. */
+  /** Position in the `OrderedSet` of executing or of in-flight tasks. No task is in both. */
   place: number = -1;
   /** The task's inputs, without duplicates. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
@@ -309,17 +308,6 @@ export class TaskState implements HeapItem {
     if (this.state === State.CANCELLED) return `${name}(${stateName(this.previous)})`;
     if (this.state === State.RESUMED) return `${name}(${stateName(this.previous)}->${stateName(this.next)})`;
     return name;
-  }
-}
-
-/** An ordered set for executing or in-flight tasks. Both sets can use `place`, because no task is in both. */
-export class ActiveTaskSet extends IntrusiveOrderedSet<TaskState> {
-  protected override placeOf(ts: TaskState): number { // hot: per task
-    return ts.place;
-  }
-
-  protected override setPlace(ts: TaskState, place: number): void { // hot: per task
-    ts.place = place;
   }
 }
 

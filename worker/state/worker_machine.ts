@@ -5,7 +5,8 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/collections/heap.ts";
-import { KeyTable } from "../../internal/collections/string_hash_table.ts";
+import { OrderedSet } from "../../internal/collections/intrusive_ordered_set.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/field_validators.ts";
 import { seedOf } from "../../internal/random.ts";
 import { Recommendations } from "../../runtime/machine/recommendations.ts";
@@ -18,7 +19,6 @@ import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import {
-  ActiveTaskSet,
   NO_GENERATION,
   type Payload,
   State,
@@ -85,7 +85,7 @@ export class WorkerMachine {
   readonly validate: boolean;
   readonly keysAreReused: boolean;
   /** All tasks. */
-  readonly tasks = new KeyTable<Key, TaskState>();
+  readonly tasks = new StringMap<Key, TaskState>();
   /** The records among `tasks` that are ranges to fetch, with the keys of their results; see `ranges.ts`. */
   readonly ranges = new Map<TaskState, Key>();
   /** Number of tasks in each state. */
@@ -97,7 +97,7 @@ export class WorkerMachine {
   /**
    * Tasks that count towards the executor's capacity: those in `EXECUTING`, or cancelled or resumed from it.
    */
-  readonly executing = new ActiveTaskSet();
+  readonly executing = new OrderedSet<TaskState>();
   /** Seceded tasks: those in `LONG_RUNNING`, or cancelled or resumed from that state. */
   readonly longRunning = new Set<TaskState>();
   /** Cancelled tasks that are still in the executor; see `cancelled_runs.ts`. */
@@ -111,7 +111,7 @@ export class WorkerMachine {
   /** Tasks in `MISSING`. */
   readonly missing = new Set<TaskState>();
   /** Tasks in `FLIGHT`, or cancelled or resumed from that state. */
-  readonly inFlightTasks = new ActiveTaskSet();
+  readonly inFlightTasks = new OrderedSet<TaskState>();
   /** The request in flight to each peer; at most one per peer. */
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */

@@ -4,7 +4,7 @@
  * parsed: a malformed one stays whole, and its parser rejects it.
  */
 
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import { AdjacencyLists } from "../../../analysis/order/adjacency_lists.ts";
 import { lowMemoryOrder } from "../../../analysis/order/low_memory_order.ts";
 import { isRecord, type RawMessage } from "./field_validators.ts";
@@ -227,7 +227,7 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
   /** For each row, the index of the last root task that it depends on; its own index if it is a root. */
   const last = new Uint32Array(rows.length);
   /** Row indexes by task key. The table is filled lazily, and so far holds only the first `known` rows. */
-  const indices = new KeyTable<string, number>();
+  const indices = new StringMap<string, number>();
   let known = 0;
   const inputs = new AdjacencyLists(rows.length, edges);
   for (let i = 0; i < rows.length; i++) {

@@ -3,16 +3,17 @@
  * leaves: every task can be a client, so thousands may leave while thousands wait.
  */
 
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 
 /** Items by client. Items without a known client share one entry. */
 export class IndexByClient<Item> {
+  readonly #items = new StringMap<string, Set<Item>>();
   /**
-   * A `KeyTable` is used because a `Map` slows down when the same key is deleted and inserted again and
-   * again.
+   * How often a set has become empty since the empty ones were removed. Removing each at once would be slow
+   * for a client that adds and deletes one item again and again (see `StringMap`).
    */
-  readonly #items = new KeyTable<string, Set<Item>>();
+  #emptied = 0;
 
   /** Adds an item. Idempotent. */
   add(client: ClientId | undefined, item: Item): void {
@@ -22,9 +23,10 @@ export class IndexByClient<Item> {
 
   /** Removes an item. Idempotent. */
   delete(client: ClientId | undefined, item: Item): void {
-    const name = nameOf(client);
-    const items = this.#items.get(name);
-    if (items?.delete(item) === true && items.size === 0) this.#items.delete(name);
+    const items = this.#items.get(nameOf(client));
+    if (items?.delete(item) !== true || items.size > 0 || 2 * ++this.#emptied <= this.#items.size) return;
+    for (const [name, { size }] of this.#items) if (size === 0) this.#items.delete(name);
+    this.#emptied = 0;
   }
 
   /** Returns a copy of a client's items, oldest first. */

@@ -1,6 +1,7 @@
 /** A bounded log of the latest events of each topic. */
 
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { OrderedSet, type Placed } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 
 /** Maximum number of events per topic; the oldest are dropped. */
@@ -12,7 +13,8 @@ const TOPICS_MAX = 10_000;
 /** Maximum bytes of events across all topics. */
 const BYTES_MAX = 1e8;
 
-interface Topic {
+interface Topic extends Placed {
+  readonly name: string;
   readonly events: TopicEvent[];
   /** Size of each event in bytes. */
   readonly sizes: number[];
@@ -21,10 +23,11 @@ interface Topic {
 
 /** Events by topic. */
 export class TopicLog {
-  /** Ordered from least to most recently written. */
-  readonly #topics = new KeyTable<string, Topic>();
+  readonly #topics = new StringMap<string, Topic>();
   /** Topics that are dropped before all others. */
-  readonly #evictFirst = new KeyTable<string, Topic>();
+  readonly #evictFirst = new OrderedSet<Topic>();
+  /** The other topics, from least to most recently written. */
+  readonly #written = new OrderedSet<Topic>();
   #bytes = 0;
 
   /** The events of a topic, oldest first. */
@@ -47,33 +50,38 @@ export class TopicLog {
       return this.add(names, [event[0], `This event was too large to be kept: ${size} bytes`]);
     }
     for (const name of names) {
-      const topic = this.#topics.get(name) ?? { events: [], sizes: [], bytes: 0 };
+      const topic = this.#topics.get(name) ?? { name, events: [], sizes: [], bytes: 0, place: -1 };
       topic.events.push(event);
       topic.sizes.push(size);
       topic.bytes += size;
       this.#bytes += size;
       while (topic.events.length > EVENTS_MAX || topic.bytes > TOPIC_BYTES_MAX) this.#dropFirst(topic);
-      this.#topics.delete(name); // move to the end
       this.#topics.set(name, topic);
-      this.#evictFirst.delete(name);
+      this.#unlist(topic);
+      this.#written.add(topic);
     }
     while (this.#topics.size > TOPICS_MAX || this.#bytes > BYTES_MAX) {
-      const [first] = (this.#evictFirst.size > 0 ? this.#evictFirst : this.#topics).keys();
-      this.delete(first as string);
+      this.delete((this.#evictFirst.first ?? this.#written.first as Topic).name);
     }
   }
 
   /** Marks a topic to be evicted first when space is needed. Its next event clears the mark. */
   evictFirst(name: string): void {
     const topic = this.#topics.get(name);
-    if (topic !== undefined) this.#evictFirst.set(name, topic);
+    if (topic !== undefined && this.#written.delete(topic)) this.#evictFirst.add(topic);
   }
 
   /** Forgets a topic. */
   delete(name: string): void {
-    this.#bytes -= this.#topics.get(name)?.bytes ?? 0;
+    const topic = this.#topics.get(name);
+    if (topic === undefined) return;
+    this.#bytes -= topic.bytes;
     this.#topics.delete(name);
-    this.#evictFirst.delete(name);
+    this.#unlist(topic);
+  }
+
+  #unlist(topic: Topic): void {
+    if (!this.#written.delete(topic)) this.#evictFirst.delete(topic);
   }
 
   #dropFirst(topic: Topic): void {

@@ -1,6 +1,6 @@
 /** Events by topic (`distributed/broker.py`): tasks and clients log them, clients subscribe to them. */
 
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { OrderedSet, type Placed } from "../../../internal/collections/intrusive_ordered_set.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import {
   type Address,
@@ -38,6 +38,12 @@ interface Subscriber {
   reconnects: number;
 }
 
+/** When the events of a topic are forgotten, in seconds since the epoch. */
+interface Cleanup extends Placed {
+  readonly topic: string;
+  due: number;
+}
+
 /** The topics of a scheduler. */
 export class Topics implements Extension {
   readonly #log = new TopicLog();
@@ -47,8 +53,10 @@ export class Topics implements Extension {
   readonly #subscriptions = new Map<ClientState, Set<string>>();
   /** Workers that forward all of their tasks' console output, because a client subscribed to it. */
   readonly #forwarding = new Set<WorkerState>();
-  /** Cleanup times for the topics of clients and workers that left, earliest first. */
-  readonly #cleanups = new KeyTable<string, number>();
+  /** Cleanups of the topics of clients and workers that left, by topic. */
+  readonly #cleanups = new StringMap<string, Cleanup>();
+  /** The same cleanups, earliest first. */
+  readonly #dueCleanups = new OrderedSet<Cleanup>();
   readonly #cleanupDelay: number;
 
   /** @param cleanupDelay Seconds until the events of a client or worker that left are forgotten. */
@@ -149,21 +157,23 @@ export class Topics implements Extension {
   }
 
   #scheduleCleanup(m: SchedulerMachine, topic: string): void {
-    this.#cleanups.delete(topic); // move to the end
-    this.#cleanups.set(topic, m.now + this.#cleanupDelay);
+    const earlier = this.#cleanups.get(topic);
+    if (earlier !== undefined) this.#dueCleanups.delete(earlier);
+    const cleanup = { topic, due: m.now + this.#cleanupDelay, place: -1 };
+    this.#cleanups.set(topic, cleanup);
+    this.#dueCleanups.add(cleanup);
   }
 
   /** Time of the next topic cleanup. */
   get deadline(): number { // hot: per batch
-    if (this.#cleanups.size === 0) return Infinity;
-    const [first = Infinity] = this.#cleanups.values();
-    return first;
+    return this.#dueCleanups.first?.due ?? Infinity;
   }
 
   /** Forgets the topics of clients and workers that have not come back. */
   tick(m: SchedulerMachine): void {
-    for (const [topic, due] of this.#cleanups) {
-      if (due > m.now) return;
+    for (let next = this.#dueCleanups.first; next && next.due <= m.now; next = this.#dueCleanups.first) {
+      const { topic } = next;
+      this.#dueCleanups.delete(next);
       this.#cleanups.delete(topic);
       const isBack = m.workers.has(topic as Address) || m.clients.has(topic as ClientId);
       if (!isBack) this.#log.delete(topic);
@@ -172,7 +182,7 @@ export class Topics implements Extension {
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    for (const [topic, due] of this.#cleanups) this.#cleanups.set(topic, due - seconds);
+    for (const cleanup of this.#dueCleanups) cleanup.due -= seconds;
   }
 
   /** Adds an event to topics, and sends it to their subscribers. Output of tasks is for its `owners`. */

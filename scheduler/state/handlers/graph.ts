@@ -6,11 +6,10 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import {
   type GraphAnnotations,
   takesResults,
-  taskCount,
   type TaskGroupRows,
   type TaskRow,
   type UpdateGraph,
@@ -192,7 +191,7 @@ function rowBytes(m: SchedulerMachine, row: TaskRow): number { // hot: per task
 
 function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const known: TaskState[] = [];
-  const byKey = new KeyTable<Key, GraphRow>(taskCount(message));
+  const byKey = new StringMap<Key, GraphRow>();
   const ordered = collectRows(m, message, m.features.taskMemory.admission(cs), known, byKey);
   if (linkRows(m, cs, ordered, byKey)) {
     orderRows(ordered);
@@ -210,7 +209,7 @@ function collectRows(
   message: UpdateGraph,
   admit: Admission,
   known: TaskState[],
-  byKey: KeyTable<Key, GraphRow>,
+  byKey: Map<Key, GraphRow>,
 ): GraphRow[] {
   const rows: GraphRow[] = [];
   for (const group of message.groups) {
@@ -234,7 +233,7 @@ function linkRows(
   m: SchedulerMachine,
   cs: ClientState,
   rows: readonly GraphRow[],
-  byKey: KeyTable<Key, GraphRow>,
+  byKey: Map<Key, GraphRow>,
 ): boolean {
   let linked = false;
   for (const row of rows) {

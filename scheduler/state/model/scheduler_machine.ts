@@ -2,7 +2,6 @@
 
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
 import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -138,7 +137,7 @@ export class SchedulerMachine<Features extends FeatureHooks = FeatureHooks> {
   journal: Journal | null = null;
 
   /** All known tasks. */
-  readonly tasks: KeyTable<Key, TaskState> = new KeyTable();
+  readonly tasks: Map<Key, TaskState> = new StringMap();
   /** Recently lost scattered values. */
   readonly lostValues: LostValues = new LostValues();
   /** Registered workers. */

@@ -1,6 +1,6 @@
 /** The supervisor's records of tasks and runners. Shells may read them; only the supervisor changes them. */
 
-import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { OrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { ExecutionRequest, ProcessUsage, StopReason } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 
@@ -47,16 +47,6 @@ export class Task {
   }
 }
 
-class TaskList extends IntrusiveOrderedSet<Task> {
-  protected override placeOf(task: Task): number { // hot: per task
-    return task.place;
-  }
-
-  protected override setPlace(task: Task, place: number): void { // hot: per task
-    task.place = place;
-  }
-}
-
 /**
  * The stage of a runner's life:
  *
@@ -89,7 +79,7 @@ export class Runner {
   /** The permissions of its tasks; undefined for the executor's own. */
   readonly sandbox: Sandbox | undefined;
   /** Its tasks, in the order in which they start. */
-  readonly tasks: IntrusiveOrderedSet<Task> = new TaskList();
+  readonly tasks: OrderedSet<Task> = new OrderedSet();
   /** The tasks of each unanswered withdrawal. By the time of the answer, a slot may hold another task. */
   readonly withdrawals: ReadonlySet<Task>[] = [];
   /** Tasks that were added, and are not sent yet. */

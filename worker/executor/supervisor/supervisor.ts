@@ -9,7 +9,7 @@
  */
 
 import { unreachable } from "../../../internal/assert.ts";
-import { KeyTable } from "../../../internal/collections/string_hash_table.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
 import { SlotState } from "../channel/slots.ts";
 import type { ExecutionOutcome, StopReason } from "../executor.ts";
@@ -38,7 +38,7 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #pool: RunnerPool;
   /** The tasks that have no outcome yet. */
-  readonly #tasks = new KeyTable<Key, Task>();
+  readonly #tasks = new StringMap<Key, Task>();
   /** The tasks that have no runner, in one non-empty FIFO queue per sandbox. */
   readonly #queues = new Map<Sandbox | undefined, Task[]>();
   readonly #suspended = new Set<Sandbox | undefined>();
