@@ -150,7 +150,7 @@ Deno.test("README.md's first program runs from a registry and an empty cache", a
   }
 });
 
-Deno.test("README.md's links to a clone keep the project's own imports, and need to read only both folders", async () => {
+Deno.test("README.md's link to a clone warns of nothing, keeps the project's own imports, and reads only both folders", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     const program = block("ts", "// local.ts");
@@ -162,9 +162,10 @@ Deno.test("README.md's links to a clone keep the project's own imports, and need
     await Deno.writeTextFile(`${folder}/deno.json`, config);
     // Deno checks a linked package with the project's compiler options, which are laxer than this package's.
     const command = words(`deno run --check --allow-net --allow-sys --allow-read=${clone},. main.ts`);
-    const { code, stdout, stderr } = await runToEnd({ command, cwd: folder });
+    const { code, stdout, stderr } = await runToEnd({ command, cwd: folder, env: { NO_COLOR: "1" } });
     const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
     assertEquals([code, stdout], [0, `${printed}\n`], stderr);
+    assertEquals(stderr.replaceAll(/^(?:Check|Download) .*\n/gm, ""), "");
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

@@ -12,11 +12,11 @@ const { text: { name = "dask" } } = toolFlags(Deno.args, {
 });
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, root));
 
-// Deno copies the configuration next to the command, where the clone's relative links would lead nowhere.
-const { imports, links, nodeModulesDir } = JSON.parse(await Deno.readTextFile(pathOf("deno.json")));
+// Deno copies the configuration next to the command, where it finds the stand-ins only as absolute links.
+const { imports, workspace, nodeModulesDir } = JSON.parse(await Deno.readTextFile(pathOf("deno.json")));
 const folder = await Deno.makeTempDir();
 const config = `${folder}/deno.json`;
-await Deno.writeTextFile(config, JSON.stringify({ imports, links: links.map(pathOf), nodeModulesDir }));
+await Deno.writeTextFile(config, JSON.stringify({ imports, links: workspace.map(pathOf), nodeModulesDir }));
 const install = ["install", "--global", "--force", "--allow-all", "--config", config, "--name", name];
 const { code } = await new Deno.Command(Deno.execPath(), {
   args: [...install, pathOf("dask.ts"), "--", `--as=${name}`],

@@ -3,14 +3,13 @@
  * `deno task test --help` lists the checks and suites; `test_suites.ts` defines the suites.
  */
 
-import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags/flags.ts";
 import { MANUAL_PAGES } from "./docs/manual_pages.ts";
 import { gateModules } from "./common/commit_sample.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./common/package.ts";
 import { toolFlags } from "./common/flags.ts";
-import { printLine, run, TIME_LIMIT } from "./common/run.ts";
+import { PATH, printLine, run, TIME_LIMIT } from "./common/run.ts";
 import { checkPublish } from "./release/publish.ts";
 import { listNames, runSubcommand, USAGE_ERROR } from "./common/subcommands.ts";
 import {
@@ -118,9 +117,6 @@ function writeGroups(folder: string, groups: readonly (readonly string[])[]): Pr
  * default.
  */
 const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "tests/support/after_each.ts"] as const;
-
-/** Search path with which a test that starts `deno` gets the same version that runs the test. */
-const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
 
 async function testRun(...args: readonly string[]): Promise<Counts> {
   const report = await Deno.makeTempFile({ prefix: "dask-tests-", suffix: ".xml" });

@@ -60,5 +60,5 @@ jobs:
         with:
           deno-version: v2.9.10
       - run: |
-          deno eval 'const { links: _, ...c } = JSON.parse(Deno.readTextFileSync("deno.json")); Deno.writeTextFileSync("real-std.json", JSON.stringify(c))'
+          deno eval 'const { workspace: _, ...c } = JSON.parse(Deno.readTextFileSync("deno.json")); Deno.writeTextFileSync("real-std.json", JSON.stringify(c))'
       - run: deno test -A --no-lock --config real-std.json

@@ -1,12 +1,13 @@
 name: publish
 
-# A tag such as v0.4.0 publishes that version to JSR (docs/internals/releasing.md).
+# A tag such as v0.4.0 publishes that version to JSR, and makes a GitHub release with the npm tarball
+# (docs/internals/releasing.md).
 on:
   push:
     tags: ["v*"]
 
 permissions:
-  contents: read
+  contents: write # for the GitHub release
   id-token: write # JSR authenticates this repository by its OIDC token, so no secret is needed
 
 jobs:
@@ -16,6 +17,11 @@ jobs:
     environment: jsr
     steps:
       - uses: actions/checkout@v7
+        with:
+          persist-credentials: false # the tests run packages from npm, which must not find the token
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.10
@@ -27,4 +33,13 @@ jobs:
       - run: deno task test
       - run: deno task test integration
       - run: deno task test seeds
-      - run: deno run -A tools/release/publish.ts --publish
+      - run: deno task test runtimes # installs the npm package, and runs it on Node and Bun
+      # The dry run comes first, because JSR never deletes a version.
+      - run: deno task release
+      - run: deno task release --publish
+      - name: A GitHub release has the npm tarball
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          notes="[Changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "$notes" "dask-distributed-${GITHUB_REF_NAME#v}.tgz"

@@ -12,8 +12,8 @@ export interface Manifest {
   readonly exports: Readonly<Record<string, string>>;
   /** Targets of bare specifiers. */
   readonly imports: Readonly<Record<string, string>>;
-  /** Local packages that replace packages of the registry. */
-  readonly links: readonly string[];
+  /** Folders of the stand-ins, which replace packages of the registry. */
+  readonly workspace: readonly string[];
   /** Patterns of published files. */
   readonly publish: { readonly include: readonly string[]; readonly exclude: readonly string[] };
 }
@@ -38,7 +38,10 @@ export function globExpression(glob: string): RegExp {
 }
 
 /** Returns the paths of the published files, sorted. */
-export async function publishedFiles(manifest: Manifest, folder: URL = root): Promise<string[]> {
+export async function publishedFiles(
+  manifest: Pick<Manifest, "publish">,
+  folder: URL = root,
+): Promise<string[]> {
   const include = manifest.publish.include.map(globExpression);
   const exclude = manifest.publish.exclude.map(globExpression);
   const found: string[] = [];
@@ -70,18 +73,18 @@ async function walk(folder: URL, prefix: string, each: (path: string) => void): 
  * Otherwise those packages come from the registry, as they do for users.
  */
 export async function stage(folder: URL, withLinks = true): Promise<string[]> {
-  const manifest = await readManifest();
+  const { workspace, ...manifest } = await readManifest();
   const files = await publishedFiles(manifest);
   const target = new URL("package/", folder);
   for (const path of files) await copy(new URL(path, root), new URL(path, target));
-  for (const link of withLinks ? manifest.links : []) {
+  for (const link of withLinks ? workspace : []) {
     const from = new URL(`${link}/`, root);
     const to = new URL(`${link}/`, folder);
     const names: string[] = [];
     await walk(from, "", (path) => names.push(path));
     for (const name of names) await copy(new URL(name, from), new URL(name, to));
   }
-  const links = withLinks ? manifest.links.map((link) => link.replace(/^\.\//, "../")) : [];
+  const links = withLinks ? workspace.map((link) => link.replace(/^\.\//, "../")) : [];
   await Deno.writeTextFile(new URL("deno.json", target), JSON.stringify({ ...manifest, links }, null, 2));
   return files;
 }

@@ -40,6 +40,6 @@ Deno.test("warnings finds each warning and error, and nothing in a clean dry run
 
 Deno.test("No file in the checkout is larger than 2 MB, which would suggest a scratch file", async () => {
   const isLarge = (path: string) => Deno.statSync(new URL(path, root)).size > 2e6;
-  const made = /^(?:cov|coverage|dist)\/|\.(?:cpuprofile|heapsnapshot)$/; // git ignores these
+  const made = /^(?:cov|coverage|dist)\/|\.(?:cpuprofile|heapsnapshot|tgz)$/; // git ignores these
   assertEquals((await checkoutFiles()).filter((path) => !made.test(path) && isLarge(path)), []);
 });

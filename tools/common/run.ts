@@ -1,5 +1,7 @@
 /** Runs child processes for the tools, and prints and captures their output. */
 
+import { delimiter, dirname } from "node:path";
+
 /** Result of a command. */
 export interface Ran {
   /** Exit code. */
@@ -22,6 +24,9 @@ export interface RunOptions {
 
 /** Flags of `deno test` that make a hanging test fail its module, while other modules continue. */
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
+
+/** Search path with which a command that starts `deno` gets the version that runs this program. */
+export const PATH: string = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
 
 /** Prints a line to stdout. */
 export function printLine(line: string): void {

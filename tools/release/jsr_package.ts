@@ -21,10 +21,10 @@ export interface RegistryPackage {
 export async function checkoutPackages(): Promise<RegistryPackage[]> {
   const manifest = await readManifest();
   const packages = [await packageOf(root, manifest, await publishedFiles(manifest))];
-  for (const link of manifest.links) {
-    const folder = new URL(`${link}/`, root);
-    const linked = normalized(await readManifest(folder));
-    packages.push(await packageOf(folder, linked, await publishedFiles(linked, folder)));
+  for (const member of manifest.workspace) {
+    const folder = new URL(`${member}/`, root);
+    const standIn = normalized(await readManifest(folder));
+    packages.push(await packageOf(folder, standIn, await publishedFiles(standIn, folder)));
   }
   return packages;
 }
@@ -37,7 +37,7 @@ function normalized(manifest: Partial<Manifest> & Pick<Manifest, "name" | "versi
     version: manifest.version,
     exports: typeof given === "string" ? { ".": given } : manifest.exports ?? {},
     imports: manifest.imports ?? {},
-    links: [],
+    workspace: [],
     publish: { include: ["**/*.ts", "deno.json"], exclude: [] },
   };
 }

@@ -1,14 +1,10 @@
 /**
  * Copies the files that would be published to a folder, and runs a dry run of publishing there. Only
  * warnings about the dynamic imports that load tasks are accepted.
- *
- * Run with `deno task publish:check`; `deno run -A tools/release/publish.ts --publish` publishes
- * (`docs/internals/releasing.md`).
  */
 
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { root, stage } from "../common/package.ts";
-import { printLine } from "../common/run.ts";
+import { pathToFileURL } from "node:url";
+import { stage } from "../common/package.ts";
 
 /** Result of a dry run. */
 export interface PublishResult {
@@ -80,19 +76,4 @@ export function warnings(output: string): string[] {
 function isTaskLoading(problem: string): boolean {
   return problem.startsWith("warning[unanalyzable-dynamic-import]") &&
     /\/package\/runtime\/modules\/import_module\.ts:/.test(problem);
-}
-
-if (import.meta.main) {
-  const publishes = Deno.args.includes("--publish");
-  const { files, problems: found, output, downloadFailure } = await checkPublish(publishes);
-  // This command is run before a release, so a dry run that did not happen is a problem.
-  const problems = downloadFailure === undefined ? found : [...found, `No dry run: ${downloadFailure}`];
-  if (problems.length > 0 || publishes) printLine(output.trimEnd());
-  for (const problem of problems) printLine(problem);
-  printLine(
-    `${files.length} files of ${fileURLToPath(root)} ${
-      publishes ? "were" : "would be"
-    } published, ${problems.length} problems`,
-  );
-  Deno.exit(problems.length === 0 ? 0 : 1);
 }
