@@ -13,14 +13,17 @@ import {
   tcpBelow,
 } from "../comm/transport/tls/node_internals.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
+import { printLine } from "../tools/common/run.ts";
+import { noteLine } from "../tools/common/summary.ts";
 import { claim, NULL, OddCa } from "./support/pki/odd_certificates.ts";
 import { TestCa, type TestPair } from "./support/pki/pki.ts";
 import { runToEnd } from "./support/processes.ts";
 import { concat, RawServer } from "./support/tls/raw_tls.ts";
 
 function tell(fact: string, is: boolean, wanted: boolean): void {
-  const line = `${is === wanted ? "as known" : "CHANGED "}  ${is ? "yes" : "no "}  ${fact}\n`;
-  Deno.stdout.writeSync(new TextEncoder().encode(line));
+  const answer = `${is ? "yes" : "no "}  ${fact}`;
+  // A note begins a line, also after the name of a test that runs in parallel.
+  printLine(is === wanted ? `as known  ${answer}` : `\n${noteLine(`Deno has changed: ${answer}`)}`);
 }
 
 const ca = await TestCa.make();

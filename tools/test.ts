@@ -1,5 +1,5 @@
 /**
- * Entry point of `deno task test [NAME...]`. Without a name, it runs the static checks and the suite `unit`.
+ * Entry point of `deno task test [NAME...]`. Without a name, it runs the suite `unit`.
  * `deno task test --help` lists the checks and suites; `test_suites.ts` defines the suites.
  */
 
@@ -19,6 +19,9 @@ import {
   type ModuleTime,
   moduleTimes,
   none,
+  notesIn,
+  progressReader,
+  skipsIn,
   sum,
 } from "./common/summary.ts";
 import { groupsOf, testModules } from "./suites/test_groups.ts";
@@ -118,6 +121,13 @@ function writeGroups(folder: string, groups: readonly (readonly string[])[]): Pr
  */
 const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "tests/support/after_each.ts"] as const;
 
+/** Number of passed tests between two lines of progress. */
+const PROGRESS = 250;
+
+/**
+ * Runs `deno test`. Many tests provoke errors, which the roles log, so its output is printed only if it
+ * fails.
+ */
 async function testRun(...args: readonly string[]): Promise<Counts> {
   const report = await Deno.makeTempFile({ prefix: "dask-tests-", suffix: ".xml" });
   try {
@@ -135,10 +145,13 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     const { code, output } = await run(command, {
       cwd: root,
       env: { NO_COLOR: "1", DENO_JOBS: MODULES, PATH },
+      onLine: progressReader(PROGRESS, printLine),
       limit: 45, // minutes, for a test that never yields; generous, because a busy machine is much slower
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;
+    const remarks = [...notesIn(output), ...skipsIn(output).map((name) => `skipped: ${name}`)];
+    for (const line of code === 0 && counts.failed === 0 ? remarks : [output.trimEnd()]) printLine(line);
     if (code === 0 && counts.failed > 0) printLine('the output above has an "Uncaught" error');
     if (counts.passed + counts.failed === 0) {
       printLine("no test ran");
@@ -182,9 +195,9 @@ const CHECKS = {
 
 const USAGE = `Usage: deno task test [NAME...] [--folders LIST] [--slowest N]
 
-Without a name, runs all static checks and the suite \`unit\`. \`bash .ci/run\` runs all suites.
+Without a name, runs the suite \`unit\`. \`bash .ci/run\` runs all checks and suites.
 
-Static checks:
+Static checks (\`static\` runs them all):
 ${listNames(CHECKS)}
 
 Suites:
@@ -230,7 +243,8 @@ async function main(args: readonly string[]): Promise<number> {
     folders: { type: "string", value: "LIST", help: "Run only the tests in these folders or files" },
   }, true);
   const slowest = wholeNumber("slowest", text["slowest"] ?? "0", 0, 10_000);
-  const unknown = positional.find((name) => !Object.hasOwn({ ...CHECKS, ...MODULE_SUITES }, name));
+  const asked = positional.flatMap((name) => name === "static" ? Object.keys(CHECKS) : [name]);
+  const unknown = asked.find((name) => !Object.hasOwn({ ...CHECKS, ...MODULE_SUITES }, name));
   if (unknown !== undefined) {
     const isProgram = Object.hasOwn(PROGRAM_SUITES, unknown);
     printLine(
@@ -239,13 +253,16 @@ async function main(args: readonly string[]): Promise<number> {
     return USAGE_ERROR;
   }
   const isDefault = positional.length === 0 && text["folders"] === undefined;
-  const names = isDefault ? [...Object.keys(CHECKS), "unit"] : positional;
+  const names = isDefault ? ["unit"] : asked;
   const modules = await selectModules(names, text["folders"]);
 
   const steps = Object.entries(CHECKS)
     .filter(([name]) => names.includes(name))
     .map(([name, { run }]): Step => [name, run]);
-  if (modules.length > 0) steps.unshift(["alone", () => testsAlone(modules)]);
+  if (modules.length > 0) {
+    printLine(`Test modules: ${modules.length}`);
+    steps.unshift(["alone", () => testsAlone(modules)]);
+  }
   let total = none;
   const waiting = steps.values();
   await Promise.all(Array.from({ length: LANES }, async () => {

@@ -46,7 +46,7 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.10
-      - run: deno task test
+      - run: deno task test static unit
       - run: deno task test integration
         if: ${{ !cancelled() }}
 

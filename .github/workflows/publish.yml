@@ -30,7 +30,7 @@ jobs:
           version="$(deno eval 'console.log(JSON.parse(Deno.readTextFileSync("deno.json")).version)')"
           test "v$version" = "$GITHUB_REF_NAME"
           grep -qF "## $version" CHANGELOG.md
-      - run: deno task test
+      - run: deno task test static unit
       - run: deno task test integration
       - run: deno task test seeds
       - run: deno task test runtimes # installs the npm package, and runs it on Node and Bun

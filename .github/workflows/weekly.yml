@@ -33,6 +33,6 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: latest
-      - run: deno task test
+      - run: deno task test static unit
       - run: deno task test integration
         if: ${{ !cancelled() }}

@@ -1,6 +1,6 @@
 /** Decides whether `.ci/run` passes, from the output and exit codes of its steps. */
 
-import { closingLine, type Counts, none, sum } from "../common/summary.ts";
+import { closingLine, type Counts, none, notesIn, skipsIn, sum } from "../common/summary.ts";
 
 /** The output and result of one step. */
 export interface StepLog {
@@ -21,11 +21,6 @@ export interface AllowedSkip {
 }
 
 const CLOSING = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
-/**
- * Matches a skip in the output of our tools or of `deno test`, which with `--parallel` puts the module's path
- * first.
- */
-const SKIP = /^skipped: (.+)$|^(?:\S+ => )? *(.+) \.\.\. ignored \(\w+\)$/gm;
 
 /**
  * Parses lines of a pattern, a tab and a reason. Ignores empty lines and those that begin with `#`.
@@ -69,8 +64,8 @@ function judgeStep(
   else if (passed + failed + skipped === 0) problems.push("the step ran nothing");
   const details = failed > 0 || problems.length > 0 ? excerpt(output) : [];
 
-  const remarks = [...output.match(/^note: .+$/gm) ?? []];
-  const skips = Array.from(output.matchAll(SKIP), ([, ours, denos]) => ours ?? denos ?? "");
+  const remarks = notesIn(output);
+  const skips = skipsIn(output);
   for (const skip of skips) {
     const entry = allowed.find((one) => matches(one, skip));
     if (entry === undefined) problems.push(`a skip is not listed in .ci/skips.tsv: ${skip}`);

@@ -18,6 +18,8 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Capture the output without printing it. */
   readonly quiet?: boolean;
+  /** Gets each line of the output instead of stdout. */
+  readonly onLine?: (line: string) => void;
   /** Time limit in minutes, after which the process is killed. */
   readonly limit?: number;
 }
@@ -44,6 +46,7 @@ export async function run(command: readonly [string, ...string[]], options: RunO
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     ...(options.env === undefined ? {} : { env: { ...options.env } }),
   }).spawn();
+  const { onLine = printLine } = options;
   const pieces: string[] = [];
   const pass = async (stream: ReadableStream<Uint8Array>): Promise<void> => {
     // Only whole lines are printed, so that a line of a concurrent step never begins inside another one.
@@ -53,9 +56,9 @@ export async function run(command: readonly [string, ...string[]], options: RunO
       if (options.quiet === true) continue;
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) printLine(line);
+      for (const line of lines) onLine(line);
     }
-    if (rest !== "") printLine(rest);
+    if (rest !== "") onLine(rest);
   };
   const kill = (): void => {
     printLine(`"${command.join(" ")}" did not end within ${options.limit} minutes`);

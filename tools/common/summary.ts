@@ -80,3 +80,33 @@ export function skipLine(name: string, reason: string): string {
 export function noteLine(text: string): string {
   return `note: ${text}`;
 }
+
+/** Returns the lines of {@linkcode noteLine} in `output`. */
+export function notesIn(output: string): string[] {
+  return [...output.match(/^note: .+$/gm) ?? []];
+}
+
+/**
+ * Matches a skip in the output of our tools or of `deno test`, which with `--parallel` puts the module's path
+ * first.
+ */
+const SKIP = /^skipped: (.+)$|^(?:\S+ => )? *(.+) \.\.\. ignored \(\w+\)$/gm;
+
+/** Returns the names of the tests that `output` reports as skipped. */
+export function skipsIn(output: string): string[] {
+  return Array.from(output.matchAll(SKIP), ([, ours, denos]) => ours ?? denos ?? "");
+}
+
+/**
+ * Returns a reader of the lines of `deno test`, which prints each failure and the count of passed tests.
+ *
+ * @param every Number of passed tests between two counts.
+ */
+export function progressReader(every: number, print: (line: string) => void): (line: string) => void {
+  let passed = 0;
+  return (line) => {
+    const [, name, result] = /^(?:\S+ => )? *(.*) \.\.\. (ok|FAILED) \(.+\)$/.exec(line) ?? [];
+    if (result === "FAILED") print(`failed: ${name}`);
+    else if (result === "ok" && ++passed % every === 0) print(`${passed} tests have passed`);
+  };
+}

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { closingLine, denoCounts, moduleTimes, sum } from "./summary.ts";
+import { closingLine, denoCounts, moduleTimes, progressReader, sum } from "./summary.ts";
 
 Deno.test("denoCounts reads the closing line with steps, ignored tests and colours", () => {
   assertEquals(denoCounts("ok | 7 passed | 0 failed (475ms)\n"), { passed: 7, failed: 0, skipped: 0 });
@@ -47,4 +47,19 @@ Deno.test("moduleTimes adds the tests of each module", () => {
     ],
   );
   assertEquals(moduleTimes(""), []);
+});
+
+Deno.test("progressReader prints failures and counts, and none of the tests' logs", () => {
+  const printed: string[] = [];
+  [
+    "./group_01.ts => adds ... ok (3ms)",
+    "2027-01-09 19:21:04,632 - distributed.worker - ERROR - Process 1 ended",
+    "    at run (file:///task.ts:1:1)",
+    "./group_01.ts => divides ...----- post-test output end -----",
+    "./group_01.ts => divides ... FAILED (1s)",
+    "./group_02.ts => sorts ... by key ... FAILED (due to 1 failed step) (2ms)",
+    "  a step ... ok (1m2s)",
+    "subtracts ... ok (0ms)",
+  ].forEach(progressReader(2, (line) => printed.push(line)));
+  assertEquals(printed, ["failed: divides", "failed: sorts ... by key", "2 tests have passed"]);
 });

@@ -13,12 +13,12 @@ import { program } from "../common/subcommands.ts";
  */
 export const MODULE_SUITES = {
   unit: {
-    help: "Tests beside the source, and tests of the public API",
-    folders: ["tests/api", "tests/http", "tests/support"],
+    help: "Tests beside the source, also of both executors, and tests of the public API",
+    folders: ["tests/api"],
   },
   integration: {
-    help: "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, the manual",
-    folders: ["tests", "deploy", "worker/executor"],
+    help: "Clusters, commands, failures, TLS, simulation, fuzzing, the manual, the tools",
+    folders: ["tests", "cli/commands", "deploy", "launcher", "bench", "tools"],
   },
 } as const;
 

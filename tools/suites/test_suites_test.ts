@@ -43,7 +43,11 @@ Deno.test("Every file that defines tests belongs to a suite", () => {
 
 Deno.test(".ci/run runs the static checks and every suite", async () => {
   const script = await Deno.readTextFile(new URL(".ci/run", root));
-  assertMatch(script, /^step test deno task test$/m, "the static checks and the suite unit are not run");
+  assertMatch(
+    script,
+    /^step test deno task test static unit$/m,
+    "the static checks and the suite unit are not run",
+  );
   const run = Array.from(script.matchAll(/^ *suite (\w+)/gm), ([, name]) => name);
   assertEquals(["unit", ...run].sort(), Object.keys({ ...MODULE_SUITES, ...PROGRAM_SUITES }).sort());
 });
