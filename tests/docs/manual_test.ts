@@ -6,7 +6,10 @@ import { ExampleCluster, stepsOf } from "../support/docs/manual.ts";
 import { blocksOf, checkLines, checkOutput, isSelfContained, needsPython } from "../support/docs/markdown.ts";
 import { runExamples } from "../support/docs/run_examples.ts";
 
-const pages = await Promise.all(MANUAL_PAGES.map(async (name) => ({ name, text: await readPage(name) })));
+const pages = await Promise.all(
+  MANUAL_PAGES.filter((name) => name !== "guide.md") // it has its own cluster, in guide_test.ts
+    .map(async (name) => ({ name, text: await readPage(name) })),
+);
 
 Deno.test("The manual's self-contained programs print the documented output", async (t) => {
   const programsOf = (page: string) => blocksOf(page).filter(isSelfContained).map(({ text }) => text);

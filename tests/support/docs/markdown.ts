@@ -87,6 +87,8 @@ export class Reader implements AsyncDisposable {
     const { code, stdout, stderr } = await this.#run(command);
     assertEquals(code, 0, `${text}\n${stderr.slice(-4000)}`);
     checkOutput(stdout, text, stderr.slice(-4000));
+    this.#printed = stdout;
+    this.#look = undefined;
   }
 
   /** A program of Python; `# name: python …` says how it is started. */
