@@ -35,6 +35,8 @@ import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
+import { callValuesOf } from "./functions/function_source.ts";
+import type { CapturedObjects } from "./functions/shared_objects.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./connection/inproc_payload_copies.ts";
@@ -130,8 +132,10 @@ export async function actorOf<T>(
   future: Future<unknown>,
   remakes: number,
   limits: DeadlineOptions,
+  captured?: CapturedObjects,
 ): Promise<Actor<T>> {
   const actor = new RemoteActor(session, future, remakes, limits);
+  actor.captured = captured;
   try {
     await actor.place();
   } catch (error) {
@@ -153,6 +157,8 @@ interface Call {
 
 /** Calls the methods of one actor, in order. */
 export class RemoteActor implements ActorCaller {
+  /** The objects in the outer variables of its class, if this program has created it. */
+  captured: CapturedObjects | undefined = undefined;
   readonly #session: Session;
   readonly #future: Future<unknown>;
   /** Timeout and signal for each call. */
@@ -220,7 +226,8 @@ export class RemoteActor implements ActorCaller {
       given,
       () => "actors take values, not Futures; pass the result of await future.result() instead",
     );
-    const args = argumentsToSend(serializeCall(method, given), this.#session.sharesMemory);
+    const sent = this.captured === undefined ? given : [...given, ...callValuesOf(given, this.captured)];
+    const args = argumentsToSend(serializeCall(method, sent), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     const answer = signal === undefined && timeout === undefined
       ? this.#enqueue(method, args, undefined)

@@ -6,8 +6,8 @@ import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
-import { makerOf } from "./functions/function_source.ts";
-import { refuseAsTask } from "./functions/known_bodies.ts";
+import { functionBody, makerOf, ownBody } from "./functions/function_source.ts";
+import { placeholderFor, refuseAsTask } from "./functions/known_bodies.ts";
 import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run_on_workers.ts";
@@ -141,9 +141,10 @@ export class SessionSubmitter {
   async actor(make: AnyFunction, ...args: unknown[]): Promise<unknown> {
     checkArgument("Client.actor", "make", make, FUNCTION);
     const tasks = new TaskSubmitter(this.#session, { ...this.#options, pure: false }, true);
-    const future = tasks.submit(makerOf(make), args);
+    const body = ownBody(makerOf(make), functionBody);
+    const future = tasks.submit(placeholderFor(body), args);
     const { retries, signal, timeout } = this.#options;
-    return await actorOf(this.#session, future, timesOf(retries), { signal, timeout });
+    return await actorOf(this.#session, future, timesOf(retries), { signal, timeout }, body.objects);
   }
 
   python(fn: string, keywords: Readonly<Record<string, unknown>> = {}): PythonFunction<unknown> {

@@ -1,12 +1,9 @@
-/**
- * Finds what a function does with the values of its outer variables: which parts it may change, and which
- * members it reads.
- */
+/** Finds which parts of the values of its outer variables a function may change. */
 
 import type { AnyNode, Identifier } from "acorn";
 import { writesOf } from "./assignment_targets.ts";
 import { resolveVariables } from "./free_variables.ts";
-import { type FunctionNode, isCall, keyNodeOf, keyOf, nodesIn } from "./ast_helpers.ts";
+import { type FunctionNode, isCall, keyOf, nodesIn } from "./ast_helpers.ts";
 
 /** A chain of property accesses on a variable, such as `config.rows[i]`. */
 interface Chain {
@@ -25,14 +22,6 @@ export interface Change {
   readonly method: string | undefined;
   /** Offset in the parsed source. */
   readonly start: number;
-}
-
-/** What a function does with some of its outer variables. */
-export interface OuterUses {
-  readonly names: readonly string[];
-  readonly changes: readonly Change[];
-  /** For each variable that is only used as `variable.member`: these members. */
-  readonly members: ReadonlyMap<string, readonly string[]>;
 }
 
 const OF_ARRAYS = /^(?:copyWithin|fill|pop|push|reverse|shift|sort|splice|unshift)$/;
@@ -65,14 +54,12 @@ function propertiesChangedBy(node: AnyNode): Chain[] {
   return targets.flatMap((target) => chainOf(target) ?? []).filter(({ path }) => path.length > 0);
 }
 
-/** Analyses the uses of the outer variables `names` in a function. */
-export function findOuterUses(fn: FunctionNode, names: readonly string[]): OuterUses {
+/** Returns the code in a function that may change the values of the outer variables `names`. */
+export function findChanges(fn: FunctionNode, names: readonly string[]): Change[] {
   const own = resolveVariables(fn);
   const isOuter = (node: Identifier) => names.includes(node.name) && !own.has(node);
   const changes: Change[] = [];
-  const members = new Map(names.map((name) => [name, [] as string[]]));
-  const explained = new Set<unknown>();
-  for (const node of nodesIn(fn)) { // a member expression comes before its parts
+  for (const node of nodesIn(fn)) {
     const note = ({ root, path }: Chain, method?: string) => {
       if (!isOuter(root)) return;
       changes.push({ variable: root.name, path: path.slice(0, -1), method, start: root.start });
@@ -80,19 +67,8 @@ export function findOuterUses(fn: FunctionNode, names: readonly string[]): Outer
     for (const chain of propertiesChangedBy(node)) if (chain.path.at(-1) !== "lastIndex") note(chain);
     const callee = node.type === "CallExpression" ? chainOf(node.callee) : undefined;
     if (callee?.path.at(-1)) note(callee, callee.path.at(-1));
-
-    const access = node.type === "MemberExpression" ? chainOf(node) : undefined;
-    if (access?.path.length === 1 && access.path[0] !== "" && isOuter(access.root)) {
-      members.get(access.root.name)?.push(String(access.path[0]));
-      explained.add(access.root);
-    }
-    const isShorthand = node.type === "Property" && node.shorthand;
-    if ("computed" in node && !node.computed && !isShorthand) explained.add(keyNodeOf(node));
-    if (node.type === "Identifier" && isOuter(node) && !explained.has(node)) {
-      members.delete(node.name);
-    }
   }
-  return { names, changes, members };
+  return changes;
 }
 
 /** Whether a {@linkcode Change} does change `value`, the value of its variable. It calls no getter. */

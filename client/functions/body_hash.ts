@@ -15,3 +15,22 @@ export function withFields<Body extends FunctionBody>(given: Body, fields: objec
   const body = encodeMsgpack({ ...decodeMsgpack(given.body) as object, ...fields });
   return { ...given, body, hash: bodyHash(body) };
 }
+
+/**
+ * Returns a function like {@linkcode withFields}, which remembers its latest result for the bytes of each body.
+ *
+ * @param fieldsOf Returns the fields for a setting.
+ */
+export function variantsBy<Setting>(
+  fieldsOf: (setting: Setting) => object,
+): <Body extends FunctionBody>(given: Body, setting: Setting) => Body {
+  const latest = new WeakMap<Uint8Array, readonly [Setting, FunctionBody]>();
+  return (given, setting) => { // hot: per task
+    let known = latest.get(given.body);
+    if (known === undefined || known[0] !== setting) {
+      const { body, hash } = withFields(given, fieldsOf(setting));
+      latest.set(given.body, known = [setting, { body, hash }]);
+    }
+    return { ...given, ...known[1] };
+  };
+}

@@ -3,9 +3,12 @@
  *
  * The values are part of the function's body, so a `map` sends them once, and they are part of each task's
  * key. Functions and packages among them become links to bodies of their own. Futures and actors become links
- * to one more argument of each task, so that the scheduler sees them as dependencies.
+ * to one more argument of each task, so that the scheduler sees them as dependencies. A function for a single
+ * task leaves its small variables to that task's arguments.
  */
 
+import { Buffer } from "node:buffer";
+import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
 import { useOfChain } from "../../protocol/messages/functions/input_access_mode.ts";
@@ -20,14 +23,15 @@ import { importOfVariable } from "./captured_imports.ts";
 import { importedUsesOf } from "./exported_functions.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
-import { isFuture, noteErrorClass } from "./known_bodies.ts";
+import { closures, isFuture, noteErrorClass } from "./known_bodies.ts";
+import { globalHolders } from "./outer_variables.ts";
+import { isSmallData, type Known, LARGE_BYTES, readPartOf } from "./sent_values.ts";
+import { CapturedObjects } from "./shared_objects.ts";
 import { isInProgram } from "./shadowed_names.ts";
 import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
 import { KEY, variableWithKey, whyNotCaptured } from "./uncapturable_values.ts";
 
-/** Values of fewer bytes are in no warning, so their largest variable is not looked for. */
-const LARGE_BYTES = 1000;
 /**
  * Number of levels of a value that {@linkcode roughSize} looks at, and of entries that it samples in each.
  */
@@ -40,26 +44,44 @@ const WITH_CODEC: Rejection = {
 
 /** The bodies of the registered classes, and of the classes that those use. All functions must get these. */
 let pinned: ReadonlyMap<object, NamedFunctionBody> = new Map();
-/** The latest body of each function with values. Using it again keeps what was derived from it. */
-const latest = new WeakMap<AnyFunction, NamedFunctionBody>();
+/** The latest bytes for each code. Using them again saves hashing, and keeps what was derived from them. */
+const latest = new WeakMap<Uint8Array, { readonly body: WeakRef<Uint8Array>; readonly hash: FunctionHash }>();
 
 /**
  * Serializes `root` with the current contents of its values.
  *
+ * @param isForOneTask See `functionBody`.
  * @throws {FunctionSourceError} If something that was captured automatically can't be sent, or a function.
  * @throws {SerializationError} If a value that was given to `closure` can't be serialized.
  */
-export function closureBody(root: AnyFunction, plan: Plan, capture: Capture): NamedFunctionBody {
+export function closureBody(
+  root: AnyFunction,
+  plan: Plan,
+  capture: Capture,
+  isForOneTask = false,
+): NamedFunctionBody {
   if (plan.captures === undefined) return plan.code;
   const links = new Links(capture, pinned, root, plan);
-  let made = links.bodyOf(root, plan.code.name);
-  if (links.importSharedData()) made = new Links(capture, pinned, root, plan).bodyOf(root, plan.code.name);
-  const last = latest.get(root);
-  if (last?.hash === made.hash && (made.inputs ?? []).every((input, i) => input === last.inputs?.[i])) {
-    return last;
-  }
-  latest.set(root, made);
-  return made;
+  const made = links.bodyOf(isForOneTask ? ONE_CALL : root, plan.code.name);
+  const mustKeepAll = isForOneTask && links.hasRoot;
+  if (!links.importSharedData() && !mustKeepAll) return made;
+  return new Links(capture, pinned, root, plan).bodyOf(
+    isForOneTask && !mustKeepAll ? ONE_CALL : root,
+    plan.code.name,
+  );
+}
+
+/** Stands for the function without its small variables. No value may refer to that function. */
+const ONE_CALL = {};
+
+/** Returns a body with its hash. It is the latest one for this code if that is equal. */
+function hashed(body: Uint8Array, code: Uint8Array = body): Pick<NamedFunctionBody, "body" | "hash"> { // hot
+  const last = latest.get(code);
+  const same = last?.body.deref();
+  if (last && same && Buffer.compare(same, body) === 0) return { body: same, hash: last.hash };
+  const hash = bodyHash(body);
+  latest.set(code, { body: new WeakRef(body), hash });
+  return { body, hash };
 }
 
 /**
@@ -93,6 +115,16 @@ export function registeredBodies(
 class Links {
   /** The variables of each function that has some. */
   readonly captures: Readonly<Record<string, unknown>>[] = [];
+  /** Whether the values refer to the closure's own function. */
+  hasRoot = false;
+  /** The variables that the task gets with its arguments. */
+  #variables: Record<string, unknown> | undefined = undefined;
+  #objects: readonly object[] = [];
+  readonly #known: Known = {
+    isImported: (object) => this.#capture.origins?.imports.has(object) === true,
+    parts: new Map(),
+    made: new Set([ONE_CALL]),
+  };
   readonly #links: (readonly [object: object, link: NamedFunctionBody | "future" | "actor"])[] = [];
   readonly #inputs: object[] = [];
   readonly #capture: Capture;
@@ -162,12 +194,39 @@ class Links {
     });
     const inputs = this.#inputs.length > 0 ? this.#inputs : undefined;
     const code = this.#plan?.code;
-    return { hash: bodyHash(body), body, name, labels: code?.labels, code, inputs, isAutomatic, largest };
+    const functions = this.#links.flatMap(([object, link]) =>
+      typeof link === "string" ? [] : [
+        object === ONE_CALL ? this.#root : typeof object === "function" ? object as AnyFunction : undefined,
+      ]
+    );
+    const objects = new CapturedObjects(
+      this.#objects,
+      functions.map((fn) => fn && (closures.get(fn)?.fn ?? fn)),
+      this.#known,
+      inputs,
+    );
+    const { hash, body: bytes } = hashed(body, code?.body);
+    const variables = this.#variables;
+    return {
+      hash,
+      body: bytes,
+      name,
+      labels: code?.labels,
+      code,
+      inputs,
+      objects,
+      variables,
+      isAutomatic,
+      largest,
+    };
   }
 
   #encode(value: object, name: string): Uint8Array[] {
     try {
-      const { body, buffers } = encodeClone(value, "closure", { linkOf: (object) => this.#linkOf(object) });
+      const { body, buffers } = encodeClone(value, "closure", {
+        linkOf: (object) => this.#linkOf(object),
+        onObjects: (objects) => this.#objects = objects,
+      });
       const { isAutomatic, isExplicit } = this.#capture;
       const key = isAutomatic && !isExplicit ? variableWithKey(body, this.captures) : undefined;
       if (key !== undefined) throw new SerializationError(`"${key}": ${KEY.why}; ${KEY.whatToDo}`, key);
@@ -185,6 +244,8 @@ class Links {
   }
 
   #linkOf(object: object): Link | Rejection | undefined { // hot: per object
+    if (object === ONE_CALL) return this.#addWithValues(object, this.#plan as Plan);
+    this.hasRoot ||= object === this.#root;
     const capture = this.#capture;
     const imported = capture.origins?.imports.get(object);
     if (imported !== undefined) return this.#add(object, imported);
@@ -220,8 +281,25 @@ class Links {
     // A closure whose values were read earlier brings its own inputs.
     for (const input of code.inputs ?? []) this.#inputs.push(input);
     if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
-    this.captures.push(captures);
-    return { ...this.#add(fn, code), captures };
+    return this.#addWithValues(fn, plan);
+  }
+
+  #addWithValues(fn: object, { code, captures = {} }: Plan): Link { // hot: per function
+    const sent: [string, unknown][] = [];
+    const ofTask: typeof sent = [];
+    const holders: string[] = [];
+    for (const [name, whole] of Object.entries(captures)) {
+      const value = readPartOf(whole, code.uses?.reads.get(name), this.#known);
+      const isHolder = globalHolders.has(whole as object);
+      if (isHolder) holders.push(name);
+      (fn === ONE_CALL && !isHolder && isSmallData(value, this.#known) ? ofTask : sent).push([name, value]);
+    }
+    if (holders.length > 0) sent.push(["this", holders]); // no variable has this name
+    if (ofTask.length > 0) this.#variables = Object.fromEntries(ofTask);
+    const variables = Object.fromEntries(sent);
+    this.captures.push(variables);
+    this.#known.made.add(variables);
+    return { index: this.#add(fn, code).index, captures: variables };
   }
 
   /** Workers make one class for each hash, so two classes with the same source need different bodies. */

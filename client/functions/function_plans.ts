@@ -17,9 +17,18 @@ import { hasChangedSetting } from "./changed_classes.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { type ExportSearch, findExport } from "./exported_functions.ts";
 import { FunctionSourceError, refuse } from "./function_refusals.ts";
-import { bodies, type Closure, closures, refusals } from "./known_bodies.ts";
+import { bodies, type Closure, closures, isPlaceholder, refusals } from "./known_bodies.ts";
 import type { UnseenState } from "./program/module_state.ts";
-import { type Origins, type OuterVariables, outerVariablesOf, valuesOf } from "./outer_variables.ts";
+import {
+  hasGlobals,
+  type Origins,
+  type OuterVariables,
+  outerVariablesOf,
+  replacements,
+  valuesOf,
+} from "./outer_variables.ts";
+import { usesChangedGlobal } from "./program_globals.ts";
+import { isInProgram } from "./shadowed_names.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
 import {
   type AnyFunction,
@@ -87,11 +96,15 @@ const valueBodies = new WeakMap<AnyFunction, NamedFunctionBody>();
 /**
  * Returns the body of a function that needs no plan; undefined for any other.
  *
+ * @param isForOneTask See `functionBody`.
  * @throws {FunctionSourceError} If it is known that the function can't be sent.
  */
-export function knownBody(fn: AnyFunction): NamedFunctionBody | undefined { // hot: per task
+export function knownBody(fn: AnyFunction, isForOneTask = false): NamedFunctionBody | undefined { // hot: per task
   const known = bodies.get(fn);
-  if (typeof known === "function") return known();
+  if (typeof known === "function") return known(isForOneTask);
+  if (known?.globals !== undefined && usesChangedGlobal(known.globals) && !isPlaceholder(fn)) {
+    return undefined;
+  }
   // Check the properties again, because the function may have gained some since the last call.
   if (known?.usesProperty !== undefined) checkProperties(fn, known.usesProperty);
   const refused = known === undefined ? refusals.get(fn) : undefined;
@@ -150,7 +163,9 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
   const mayDiffer = hasStatics || (isClass(fn) && findChange(fn, "itself") !== undefined);
   const code = (isPlain ? knownBody(fn) : undefined) ?? (capture.isAutomatic ? globalBody(fn) : undefined) ??
     (mayDiffer ? undefined : valueBodies.get(fn));
-  if (code !== undefined) return { code };
+  if (code !== undefined && !(code.globals && usesChangedGlobal(code.globals) && !isPlaceholder(fn))) {
+    return { code };
+  }
   const plan = isPlain
     ? planOf(fn, { entry: capture.entry, isValue: true }, capture)
     : exportOrClass(fn, capture, hasStatics);
@@ -176,7 +191,7 @@ function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan
     const variables = options.asClass === undefined ? outerVariablesOf(fn, draft) : undefined;
     const needsValues = options.asClass === undefined ? variables !== undefined : usesOuterValues(fn, draft);
     if (!needsValues) return { code: finishedBody(fn, draft, options) };
-    search = searchOnce(fn);
+    search = hasGlobals(variables) ? {} : searchOnce(fn);
     if (search.body !== undefined) return { code: search.body };
     if (search.state?.isFinal) throw refuse(draft.name, search.state.why, search.state.whatToDo);
     capture.state ??= search.state;
@@ -184,10 +199,17 @@ function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan
   } catch (error) {
     if (!(error instanceof FunctionSourceError)) throw error;
     const { body, obstacle, state } = search ?? findExport(fn);
-    if (body !== undefined) return { code: body };
+    if (body !== undefined && !lacksReplacement(body, error)) return { code: body };
     if (state !== undefined) throw refuse(nameOf(fn), state.why, state.whatToDo, error);
     throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), obstacle });
   }
+}
+
+/** Whether an error is about a replaced global, whose source is in the program, but not in a module's body. */
+function lacksReplacement({ body }: NamedFunctionBody, error: Error): boolean {
+  const replacement = replacements.get(error) as AnyFunction;
+  return typeof replacement === "function" && isInProgram(replacement) &&
+    !new TextDecoder().decode(body).includes(textOf(replacement));
 }
 
 /** A function with outer variables is planned at each `submit`, but searched for only at the first. */

@@ -103,7 +103,9 @@ export function refuseNative(name: string): FunctionSourceError {
 
 /** Returns the error for a use of `this`, `super`, `import.meta` or a relative import. */
 export function refuseBound(name: string, place: SourcePlace): FunctionSourceError {
-  const whatToDo = place.name === "this" || place.name === "super"
+  const whatToDo = place.name === "this"
+    ? "put what it needs in variables first, as in const { rate } = this, and use those"
+    : place.name === "super"
     ? "pass the object's data as an argument"
     : place.name === "import.meta"
     ? "pass the values that you need from import.meta as arguments"

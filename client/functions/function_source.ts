@@ -3,13 +3,15 @@
  * adds the values of outer variables.
  */
 
+import { CALL_VALUES, type CallValues } from "../../protocol/messages/functions/call_values.ts";
 import { taskClasses } from "../../protocol/values/clone/value_types.ts";
-import { withFields } from "./body_hash.ts";
+import { variantsBy } from "./body_hash.ts";
 import { type Later, shareSite } from "./program/call_sites.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
 import { inlineLabel, labelOf, NAMELESS } from "./function_labels.ts";
+import { checkApart } from "./shared_objects.ts";
 import { bodies, closures, placeholderFor } from "./known_bodies.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody, nameOf, textOf } from "./source_body.ts";
 
@@ -20,11 +22,18 @@ export { type AnyFunction, FunctionSourceError, type NamedFunctionBody };
  * variables. Each function is parsed once.
  *
  * @param later Defers work that can wait until the function has been sent.
+ * @param isForOneTask Whether small outer variables are left to {@linkcode argumentsFor}. The closures of a
+ * loop then have one body, so that their code and their large constants are sent once.
  * @throws {FunctionSourceError} If `fn`, or something that it uses, can't be sent.
  */
-export function functionBody(fn: AnyFunction, later: Later = queueMicrotask): NamedFunctionBody { // hot
+// hot: per task
+export function functionBody(
+  fn: AnyFunction,
+  later: Later = queueMicrotask,
+  isForOneTask = false,
+): NamedFunctionBody {
   const classes = currentClasses(); // first, because the values of `fn` may refer to them
-  const body = ownBody(fn, functionBody, later);
+  const body = ownBody(fn, functionBody, later, isForOneTask);
   return classes === undefined ? body : withClasses(body, classes);
 }
 
@@ -39,16 +48,12 @@ export function sendClassesBy(classes: () => Uint8Array): void {
   ownClasses = classes;
 }
 
-/** The latest variant of each body with classes. */
-const withTheirClasses = new WeakMap<NamedFunctionBody, readonly [Uint8Array, NamedFunctionBody]>();
+// The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.
+const withTheirClasses = variantsBy((classes: Uint8Array) => ({ classes, shares: undefined }));
 
-function withClasses(plain: NamedFunctionBody, classes: Uint8Array): NamedFunctionBody {
-  const known = withTheirClasses.get(plain);
-  if (known?.[0] === classes) return known[1];
-  // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.
-  const made = { ...withFields(plain, { classes, shares: undefined }), code: plain.code ?? plain };
+function withClasses(plain: NamedFunctionBody, classes: Uint8Array): NamedFunctionBody { // hot: per task
+  const made = { ...withTheirClasses(plain, classes), code: plain.code ?? plain };
   shareSite(made.hash, plain.hash);
-  withTheirClasses.set(plain, [classes, made]);
   return made;
 }
 
@@ -57,19 +62,40 @@ function withClasses(plain: NamedFunctionBody, classes: Uint8Array): NamedFuncti
  *
  * @param entry The function of this package that was called; the call site is above it on the stack.
  */
-export function ownBody(fn: AnyFunction, entry: AnyFunction, later?: Later): NamedFunctionBody { // hot
-  const known = knownBody(fn);
+// hot: per task
+export function ownBody(
+  fn: AnyFunction,
+  entry: AnyFunction,
+  later?: Later,
+  isForOneTask = false,
+): NamedFunctionBody {
+  const known = knownBody(fn, isForOneTask);
   if (known !== undefined) return known;
   const capture = new Capture(entry, later);
   const plan = planOfTask(fn, capture);
-  if (plan.captures !== undefined) return closureBody(fn, plan, capture);
+  if (plan.captures !== undefined) return closureBody(fn, plan, capture, isForOneTask);
   bodies.set(fn, plan.code);
   return plan.code;
 }
 
-/** Returns the arguments of a task as they are sent: the inputs of a closure are one more argument. */
-export function argumentsFor({ inputs }: NamedFunctionBody, args: readonly unknown[]): readonly unknown[] {
-  return inputs === undefined ? args : [...args, inputs];
+/** Returns the arguments of a task as they are sent: with the inputs of a closure, and the call's values. */
+export function argumentsFor(body: NamedFunctionBody, args: readonly unknown[]): readonly unknown[] { // hot
+  const { inputs, objects, variables } = body;
+  if (objects === undefined) return args;
+  return [...args, ...inputs === undefined ? [] : [inputs], ...callValuesOf(args, objects, variables)];
+}
+
+/** Returns the last argument of a call of a closure or of its actor, in a list that is empty if it needs none. */
+// hot: per task
+export function callValuesOf(
+  args: readonly unknown[],
+  objects: NamedFunctionBody["objects"],
+  variables?: NamedFunctionBody["variables"],
+): CallValues[] {
+  const hasObjects = variables !== undefined &&
+    Object.values(variables).some((one) => typeof one === "object");
+  const places = objects?.placesIn(hasObjects ? [...args, variables] : args) ?? [];
+  return places.length === 0 && variables === undefined ? [] : [[CALL_VALUES, variables ?? null, places]];
 }
 
 /**
@@ -86,6 +112,19 @@ export function fixedValue(fn: AnyFunction, entry: AnyFunction): AnyFunction {
   if (plan.captures === undefined) return fn;
   const body = closureBody(fn, plan, capture);
   return body.isAutomatic === true ? placeholderFor(body) : fn;
+}
+
+/**
+ * Checks that a function from {@linkcode fixedValue} can get copies of some rows.
+ *
+ * @throws {FunctionSourceError} If the result could differ, because its outer variables have the same objects.
+ */
+export function checkRows(fn: AnyFunction, rows: () => readonly unknown[]): void {
+  const known = bodies.get(fn);
+  const { name = "", objects } = (typeof known === "function" ? known(false) : known) ?? {};
+  if (objects?.isEmpty === false) {
+    checkApart(rows(), objects, { name, holders: "a row and an outer variable" });
+  }
 }
 
 /** Returns the name under which a function from {@linkcode fixedValue} is shown. */

@@ -3,8 +3,11 @@
 import { type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import type { AnyFunction, NamedFunctionBody } from "./source_body.ts";
 
+/** Returns the current body of a function. See `functionBody` for `isForOneTask`. */
+type CurrentBody = (isForOneTask: boolean) => NamedFunctionBody;
+
 /** The body of each known function, or what computes its current body. */
-export const bodies: WeakMap<AnyFunction, NamedFunctionBody | (() => NamedFunctionBody)> = new WeakMap();
+export const bodies: WeakMap<AnyFunction, NamedFunctionBody | CurrentBody> = new WeakMap();
 const substituted = new WeakSet<AnyFunction>();
 
 /** What `closure` was given. */
@@ -30,6 +33,11 @@ export function placeholderFor(body: NamedFunctionBody): AnyFunction { // hot: p
   return fn;
 }
 
+/** Whether the body of `fn` is not made from its source. */
+export function isPlaceholder(fn: AnyFunction): boolean {
+  return substituted.has(fn) || placeholders.get(bodies.get(fn) as NamedFunctionBody) === fn;
+}
+
 /** Why a function of this package can't be a task, and what to do instead. */
 interface Refusal {
   readonly why: string;
@@ -50,7 +58,7 @@ export function refuseAsTask<F extends AnyFunction>(call: F, words: Refusal): F 
  *
  * @param made The body, or a function that returns it each time that `fn` is submitted.
  */
-export function registerBody(fn: AnyFunction, made: NamedFunctionBody | (() => NamedFunctionBody)): void {
+export function registerBody(fn: AnyFunction, made: NamedFunctionBody | CurrentBody): void {
   bodies.set(fn, made);
   substituted.add(fn);
 }

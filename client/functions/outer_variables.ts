@@ -7,6 +7,7 @@ import { originOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
 import type { Variable } from "./program/module_outline.ts";
+import { GLOBAL_OBJECTS, isAdded, isCache, isReplaced } from "./program_globals.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 
@@ -39,14 +40,62 @@ export interface Origins {
   readonly variables: Map<unknown, Variable>;
 }
 
+/** The scope of the globals that the program has added. */
+const GLOBALS: Scope = { isModule: false, variables: globalThis };
+
+/** The objects that have some of the program's globals, and stand for the global object. */
+export const globalHolders: WeakSet<object> = new WeakSet();
+
+/** Whether some outer variables are globals, which a module lacks on a worker. */
+export function hasGlobals(variables: OuterVariables | undefined): boolean {
+  return variables?.entries().some(([name, { scope }]) =>
+    scope === GLOBALS || (GLOBAL_OBJECTS.includes(name) && globalHolders.has(Object(scope.variables[name])))
+  ) ?? false;
+}
+
 /**
- * Returns the outer variables of `fn`; undefined if it has none.
+ * Returns the outer variables of `fn`, with the globals that the program has added; undefined if it has none.
  *
  * @param draft The analysis of its source.
- * @throws {FunctionSourceError} If it has some that can't be read.
+ * @throws {FunctionSourceError} If it has some that can't be read, or names a global that was replaced.
  */
 // hot: per function
 export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): OuterVariables | undefined {
+  const declared = declaredVariablesOf(fn, draft);
+  if (draft.globals === undefined) return declared;
+  const { names, properties } = draft.globals;
+  const variables = new Map(declared);
+  const checkOriginal = (name: string) => {
+    if (isReplaced(name)) throw refuseReplaced(draft.name, name);
+  };
+  for (const name of names.filter((name) => !declared?.has(name))) {
+    checkOriginal(name);
+    if (isAdded(name)) variables.set(name, { scope: GLOBALS, start: 0 });
+  }
+  for (const [owner, key, isWritten] of properties.filter(([owner]) => !declared?.has(owner))) {
+    checkOriginal(key);
+    if (!isAdded(key) || (isWritten && isCache(key, textOf(fn)))) continue;
+    const holder = { ...variables.get(owner)?.scope.variables[owner] ?? {}, [key]: GLOBALS.variables[key] };
+    globalHolders.add(holder);
+    variables.set(owner, { scope: { isModule: false, variables: { [owner]: holder } }, start: 0 });
+  }
+  return variables.size > 0 ? variables : undefined;
+}
+
+/** The replacement that each error of {@linkcode refuseReplaced} is about. */
+export const replacements: WeakMap<Error, unknown> = new WeakMap();
+
+function refuseReplaced(name: string, global: string): Error {
+  const error = refuse(
+    name,
+    `it uses "${global}", which the program has replaced, and a worker has the original`,
+    "keep the replacement in a variable of another name, and use that",
+  );
+  replacements.set(error, GLOBALS.variables[global]);
+  return error;
+}
+
+function declaredVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): OuterVariables | undefined {
   const { unknown = [], ambiguous = [] } = draft;
   if (unknown.length === 0 && ambiguous.length === 0) return undefined;
   let known = shadowing.get(draft);
@@ -61,8 +110,9 @@ export function outerVariablesOf(fn: AnyFunction, draft: NamedFunctionBody): Out
     const { name, start } = use;
     const scope = scopes?.find(({ variables }) => Object.hasOwn(variables, name));
     if (unknown.includes(use)) {
-      if (scope === undefined || name === "arguments") missing.push(use);
-      else variables.set(name, { scope, start });
+      const home = scope ?? (scopes !== undefined && isAdded(name) ? GLOBALS : undefined);
+      if (home === undefined || name === "arguments") missing.push(use);
+      else variables.set(name, { scope: home, start });
     } else if (scopes === undefined) {
       if (declaredAround(fn, draft, known).includes(name)) missing.push(use);
     } else if (scope !== undefined) {
@@ -113,7 +163,7 @@ export function valuesOf(
   origins: Origins,
 ): [name: string, value: unknown][] {
   const text = textOf(fn);
-  const { changes = [], members } = code.uses ?? {};
+  const { changes = [], reads } = code.uses ?? {};
   return Array.from(variables, ([name, { scope, start }]) => {
     const isImported = (value: unknown, member?: string) => {
       if (Object(value) !== value) return false;
@@ -125,8 +175,12 @@ export function valuesOf(
       return body !== undefined;
     };
     const value = valueIn(scope, name, code);
-    if (isImported(value)) return [name, value];
-    const change = changes.find((change) => change.variable === name && isChangeOf(value, change));
+    const isHolder = globalHolders.has(Object(value));
+    if (!isHolder && isImported(value)) return [name, value];
+    const change = changes.find((change) =>
+      change.variable === name && (!isHolder || Object.hasOwn(value as object, change.path[0] ?? "")) &&
+      isChangeOf(value, change)
+    );
     if (change !== undefined) {
       const place = placeIn(text, name, change.start);
       throw refusal(
@@ -139,7 +193,10 @@ export function valuesOf(
       );
     }
     // Of the user's own module, send only what is used. Its functions are imported, and its data is copied.
-    const used = isModuleNamespaceObject(value) ? members?.get(name) : undefined;
+    const { isWhole = true, properties = [] } = reads?.get(name) ?? {};
+    const used = isWhole || !isModuleNamespaceObject(value)
+      ? undefined
+      : Array.from(properties, ([key]) => key);
     const exports = value as Readonly<Record<string, unknown>>;
     for (const key of used ?? []) isImported(exports[key], key);
     return [name, used === undefined ? value : Object.fromEntries(used.map((key) => [key, exports[key]]))];

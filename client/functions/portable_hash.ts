@@ -9,17 +9,17 @@ import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts"
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash } from "./body_hash.ts";
 
-const hashes = new WeakMap<FunctionBody, FunctionBody["hash"]>();
+const hashes = new WeakMap<Uint8Array, FunctionBody["hash"]>();
 
 /**
  * Returns that hash. It is the body's own if it has no settings, and its local modules can see their
  * location.
  */
 export function portableHash(fn: FunctionBody): FunctionBody["hash"] { // hot: per task
-  let hash = hashes.get(fn);
+  let hash = hashes.get(fn.body);
   if (hash === undefined) {
     const body = portableBody(fn.body);
-    hashes.set(fn, hash = body === fn.body ? fn.hash : bodyHash(body));
+    hashes.set(fn.body, hash = body === fn.body ? fn.hash : bodyHash(body));
   }
   return hash;
 }

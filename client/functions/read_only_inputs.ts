@@ -2,16 +2,12 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
-import { withFields } from "./body_hash.ts";
+import { variantsBy } from "./body_hash.ts";
 import { shareSite } from "./program/call_sites.ts";
 import { type NamedFunctionBody, ownBody } from "./function_source.ts";
 import { closures, registerBody } from "./known_bodies.ts";
 
-/**
- * Maps each serialized function to its variant with the read-only mark. It is cached because user code may
- * call {@linkcode readOnly} for each task.
- */
-const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
+const promised = variantsBy((read_only: true) => ({ read_only }));
 
 /**
  * Returns `fn`, marked with the promise that it does not mutate the values of the Futures it receives, nor
@@ -49,13 +45,13 @@ export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   const marked = new Proxy(fn, {});
   closures.set(marked, { fn });
   const hasValues = plain.code !== undefined; // then the body changes with them
-  registerBody(marked, hasValues ? () => withPromise(ownBody(fn, readOnly)) : withPromise(plain));
+  const current = (isForOneTask: boolean) => withPromise(ownBody(fn, readOnly, undefined, isForOneTask));
+  registerBody(marked, hasValues || plain.globals !== undefined ? current : withPromise(plain));
   return marked;
 }
 
 function withPromise(plain: NamedFunctionBody): NamedFunctionBody {
-  let made = promised.get(plain);
-  if (made === undefined) promised.set(plain, made = withFields(plain, { read_only: true }));
+  const made = promised(plain, true);
   shareSite(made.hash, plain.hash);
   return made;
 }

@@ -13,6 +13,7 @@ import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
 import { findChangedField, findReplacedMethod } from "./changed_classes.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { NAMELESS, withLabel } from "./function_labels.ts";
+import type { CapturedObjects } from "./shared_objects.ts";
 import { refuse } from "./function_refusals.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";
@@ -29,6 +30,10 @@ export interface NamedFunctionBody extends FunctionBody, SourceAnalysis {
   readonly name: string;
   /** The Futures and actors among the values of a closure, if it has any. */
   readonly inputs?: readonly object[] | undefined;
+  /** The objects among the values of a closure. */
+  readonly objects?: CapturedObjects | undefined;
+  /** The outer variables that are not in the body, and that the task must get with its arguments. */
+  readonly variables?: Readonly<Record<string, unknown>> | undefined;
   /** The bare specifiers that the source imports, if there are any. */
   readonly imports?: readonly BareImport[] | undefined;
   /** The body of the code alone, if this body also has values or classes. */

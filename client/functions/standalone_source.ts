@@ -6,7 +6,9 @@
 import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";
 import { findDependencies, type NameUse } from "../../analysis/functions/free_variables.ts";
 import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
-import { findOuterUses, type OuterUses } from "../../analysis/functions/outer_uses.ts";
+import { type Change, findChanges } from "../../analysis/functions/outer_uses.ts";
+import { findReads, type Reads } from "../../analysis/functions/property_reads.ts";
+import { GLOBAL_OBJECTS, type GlobalUses } from "./program_globals.ts";
 import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
 import { findSharing } from "../../analysis/functions/sharing_allow_list.ts";
 import { findStrictDifference } from "../../analysis/functions/strict_mode.ts";
@@ -28,6 +30,12 @@ import type { FunctionNode } from "../../analysis/functions/ast_helpers.ts";
 /** Globals that programs don't shadow. */
 const CONSTANTS: ReadonlySet<string> = new Set(["undefined", "NaN", "Infinity", "globalThis"]);
 
+/** What a function does with some of its outer variables. */
+interface OuterUses {
+  readonly changes: readonly Change[];
+  readonly reads: ReadonlyMap<string, Reads>;
+}
+
 /** What the client must know about a function's source, beyond what it sends. */
 export interface SourceAnalysis {
   /** Tests whether the function reads a given property of itself; absent if it reads none. */
@@ -42,6 +50,8 @@ export interface SourceAnalysis {
   readonly captured?: readonly string[] | undefined;
   /** What the function does with the variables that were found in its scopes, if there are any. */
   readonly uses?: OuterUses | undefined;
+  /** What the function does with globals; absent if it names none. */
+  readonly globals?: GlobalUses | undefined;
   /** Which inputs the function's tasks can share without copying, if its helpers allow that too. */
   readonly sharing?: Sharing | undefined;
 }
@@ -149,7 +159,12 @@ export function standaloneSource(
       placeOf({ name: written.name, start: written.start }),
     );
   }
-  const uses = found.length === 0 ? undefined : findOuterUses(node, found);
+  const owners = GLOBAL_OBJECTS.filter((name) => used.has(name));
+  const reads = found.length > 0 || owners.length > 0 ? findReads(node) : undefined;
+  const properties = owners.flatMap((owner) =>
+    Array.from(reads?.at(owner).properties ?? [], ([key, { isWritten }]) => [owner, key, isWritten] as const)
+  );
+  const names = ambiguous.filter(unsent).map(({ name }) => name);
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
     : asExpression(source, node, offset);
@@ -161,7 +176,11 @@ export function standaloneSource(
     sharing: findSharing(node, captured),
     unknown: unknown.filter(unsent).map(inText),
     ambiguous: ambiguous.filter(unsent).map(inText),
-    uses: uses && { ...uses, changes: uses.changes.map(inText) },
+    uses: reads === undefined || found.length === 0 ? undefined : {
+      changes: findChanges(node, found).map(inText),
+      reads: new Map(found.map((name) => [name, reads.at(name)])),
+    },
+    globals: names.length + properties.length > 0 ? { names, properties } : undefined,
     usesProperty: findOwnProperties(node),
     strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,
   };

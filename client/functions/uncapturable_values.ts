@@ -14,7 +14,8 @@ import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
 import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
-const KEY_MARK = "PRIVATE KEY-----";
+/** What every private key in PEM form has. */
+export const KEY_MARK = "PRIVATE KEY-----";
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
 const ENVIRONMENT: Rejection = {
@@ -38,7 +39,7 @@ const getterOf = Reflect.get(Object.prototype, "__lookupGetter__") as (
 
 /** Returns why an object, other than a function, Future or actor, is not captured. */
 export function whyNotCaptured(object: object): Rejection | undefined { // hot: per object
-  if (object === process.env || object === globalThis.Deno?.env) return ENVIRONMENT;
+  if (isEnvironment(object)) return ENVIRONMENT;
   if (isProxy(object)) return PROXY;
   if ("tlsClientKey" in object || "tlsWorkerKey" in object || "tlsSchedulerKey" in object) return KEY;
   if (!isPlainPrototype(Object.getPrototypeOf(object))) return undefined;
@@ -51,7 +52,13 @@ export function whyNotCaptured(object: object): Rejection | undefined { // hot: 
   return undefined;
 }
 
-function readsOnlyThis(getter: AnyFunction): boolean {
+/** Whether an object gives the environment variables of this process. */
+export function isEnvironment(object: object): boolean {
+  return object === process.env || object === globalThis.Deno?.env;
+}
+
+/** Whether a getter's value depends only on its object. */
+export function readsOnlyThis(getter: AnyFunction): boolean {
   const node = parseFunction(textOf(getter))?.node;
   return node !== undefined && outerNamesOf(node).size === 0 &&
     !nodesIn(node).some(({ type }) => /^(?:Assignment|Update)Expression$/.test(type));

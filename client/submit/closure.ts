@@ -61,9 +61,9 @@ export function closure<F extends ((...args: never[]) => unknown) | (new (...arg
   const variables = Object.entries(values).map(([name, value]) => [name, value === fn ? marked : value]);
   const own = { fn: given, values: Object.fromEntries(variables) };
   closures.set(marked, own);
-  const bodyOf = () => {
+  const bodyOf = (isForOneTask = false) => {
     const capture = new Capture(closure);
-    return closureBody(marked, planOfClosure(own, capture), capture);
+    return closureBody(marked, planOfClosure(own, capture), capture, isForOneTask);
   };
   bodyOf(); // reports errors at this call, and finds exports from this file
   registerBody(marked, bodyOf);

@@ -86,12 +86,12 @@ export function warnNotCached(fn: NamedFunctionBody): void {
   );
 }
 
-const unversioned = new WeakMap<NamedFunctionBody, string | null>();
+const unversioned = new WeakMap<Uint8Array, string | null>();
 
 /** Returns a module that a function imports, and that could change while the function's hash stays. */
 function unversionedModuleOf(fn: NamedFunctionBody): string | undefined { // hot: per task
-  let module = unversioned.get(fn);
-  if (module === undefined) unversioned.set(fn, module = unversionedIn(fn.body).next().value ?? null);
+  let module = unversioned.get(fn.body);
+  if (module === undefined) unversioned.set(fn.body, module = unversionedIn(fn.body).next().value ?? null);
   return module ?? undefined;
 }
 

@@ -132,7 +132,9 @@ export class TaskSubmitter {
   /** Submits `fn(...args)`; see `Client.submit`. */
   submit(fn: TaskFunction, args: readonly unknown[]): Future<unknown> {
     checkArgument("Client.submit", "fn", fn, FUNCTION);
-    const body = this.#bodyOf(fn);
+    let body = this.#bodyOf(fn, true);
+    // A pure task has the same key as in a map, unless each call would then send large values.
+    if (this.pure && body.variables !== undefined && body.largest === undefined) body = this.#bodyOf(fn);
     return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false), ALONE);
   }
 
@@ -255,8 +257,8 @@ export class TaskSubmitter {
   }
 
   /** Serializes the function of tasks, and refuses it if their options have `cache` without `pure`. */
-  #bodyOf(fn: TaskFunction): NamedFunctionBody { // hot: per task
-    const body = functionBody(fn, this.#host.lifecycle.defer);
+  #bodyOf(fn: TaskFunction, isForOneTask = false): NamedFunctionBody { // hot: per task
+    const body = functionBody(fn, this.#host.lifecycle.defer, isForOneTask);
     if (this.#cache !== undefined && this.pure === undefined) throw pureNotStated(`"${body.name}"`);
     return body;
   }

@@ -3,7 +3,7 @@
  * user's arguments, and says which stages each operation makes.
  */
 
-import { type AnyFunction, fixedValue } from "../../client/functions/function_source.ts";
+import { type AnyFunction, checkRows, fixedValue } from "../../client/functions/function_source.ts";
 import { withoutOptions } from "../../client/submitter.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
@@ -19,7 +19,7 @@ import { sinkOf } from "../formats/options.ts";
 import { type Job, JOB_OPTIONS, type JobOptions } from "../common/job.ts";
 import { iterateJob, runJob, separateOptions } from "../common/runs.ts";
 import { writeOutput, type Written } from "../common/output.ts";
-import { lastStage, type Plan } from "./plans.ts";
+import { itemsOf, lastStage, type Plan } from "./plans.ts";
 import { withLimitedStep } from "./limited_steps.ts";
 import { finishedPieces, partitionRows } from "./results.ts";
 import { inWholeBatches } from "./slices.ts";
@@ -111,7 +111,7 @@ export const ITERATE_OPTIONS: Validators<IterateOptions> = { ...QUIET_OPTIONS, p
 const TAKE_AHEAD = 256;
 
 /** Creates a Bag that is not made from another. */
-export let newBag: <T>(submitter: Submitter, build: Plan["build"]) => Bag<T>;
+export let newBag: <T>(submitter: Submitter, build: Plan["build"], items?: Plan["items"]) => Bag<T>;
 
 /** Returns how a Bag is made, for a Table of its rows. */
 export let recipeOf: (bag: Bag<unknown>) => { submitter: Submitter; plan: Plan };
@@ -144,9 +144,9 @@ export class Bag<out T> implements AsyncIterable<T> {
 
   static {
     recipeOf = (bag) => ({ submitter: bag.#submitter, plan: bag.#plan });
-    newBag = <R>(submitter: Submitter, build: Plan["build"]) => {
+    newBag = <R>(submitter: Submitter, build: Plan["build"], items?: Plan["items"]) => {
       const [, { pure }] = withoutOptions(submitter, ["pure"]);
-      return new Bag<R>(submitter, { inputs: [], pure, build });
+      return new Bag<R>(submitter, { inputs: [], pure, build, items });
     };
   }
 
@@ -231,7 +231,10 @@ export class Bag<out T> implements AsyncIterable<T> {
     options: ShuffleOptions = {},
   ): Bag<[K, A]> {
     const what = "Bag.reduceBy";
-    const keying = { key: sendable(what, "key", key), reduce: foldOf(what, fold, initial, combine) };
+    const keying = {
+      key: sendable(this.#plan, what, "key", key),
+      reduce: foldOf(this.#plan, what, fold, initial, combine),
+    };
     const start = { kind: "totals", initial: keying.reduce.initial, combine: keying.reduce.combine } as const;
     return this.#shuffle("reduceBy", keying, start, options);
   }
@@ -240,7 +243,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   groupBy<K>(key: (row: T) => K, options: ShuffleOptions = {}): Bag<[K, T[]]> {
     return this.#shuffle(
       "groupBy",
-      { key: sendable("Bag.groupBy", "key", key) },
+      { key: sendable(this.#plan, "Bag.groupBy", "key", key) },
       { kind: "groups" },
       options,
     );
@@ -248,7 +251,7 @@ export class Bag<out T> implements AsyncIterable<T> {
 
   /** Keeps the first row of each key. Without `key`, each row is its own key. */
   distinct(key?: (row: T) => unknown, options: ShuffleOptions = {}): Bag<T> {
-    const keyOf = key === undefined ? undefined : sendable("Bag.distinct", "key", key);
+    const keyOf = key === undefined ? undefined : sendable(this.#plan, "Bag.distinct", "key", key);
     return this.#shuffle("distinct", { key: keyOf, reduce: "first" }, { kind: "firsts" }, options);
   }
 
@@ -277,8 +280,8 @@ export class Bag<out T> implements AsyncIterable<T> {
     options: JoinOptions = {},
   ): Bag<unknown> {
     checkArgument("Bag.join", "right", right, BAG);
-    const ofLeft = { key: sendable("Bag.join", "key", key) };
-    const ofRight = { key: sendable("Bag.join", "rightKey", rightKey) };
+    const ofLeft = { key: sendable(this.#plan, "Bag.join", "key", key) };
+    const ofRight = { key: sendable(right.#plan, "Bag.join", "rightKey", rightKey) };
     checkOptions("Bag.join", options, JOIN_OPTIONS);
     const { partitions, how } = options;
     const keepsUnmatched = how === "left";
@@ -311,7 +314,7 @@ export class Bag<out T> implements AsyncIterable<T> {
    * `TypeError`.
    */
   sortBy(key: (row: T) => SortKey, options: SortOptions = {}): Bag<T> {
-    const keyOf = sendable("Bag.sortBy", "key", key);
+    const keyOf = sendable(this.#plan, "Bag.sortBy", "key", key);
     checkOptions("Bag.sortBy", options, SORT_OPTIONS);
     const { descending, partitions } = options;
     return this.#then((job, stage) => sorted(job, stage, keyOf, descending ? -1 : 1, partitions));
@@ -365,7 +368,7 @@ export class Bag<out T> implements AsyncIterable<T> {
     combine: (earlier: A, later: A) => A,
     options: JobOptions = {},
   ): Promise<A> {
-    const end = foldOf("Bag.reduce", fold, initial, combine);
+    const end = foldOf(this.#plan, "Bag.reduce", fold, initial, combine);
     const folded = await this.#aggregate({ kind: "reduce", ...end }, options) as Folded;
     return (folded === null ? end.initial : folded.total) as A;
   }
@@ -384,7 +387,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   topK(count: number, score: (row: T) => Score, options?: JobOptions): Promise<T[]>;
   async topK(count: number, by?: (row: T) => Score, options: JobOptions = {}): Promise<unknown[]> {
     checkArgument("Bag.topK", "count", count, whole(0));
-    const score = by === undefined ? undefined : sendable("Bag.topK", "score", by);
+    const score = by === undefined ? undefined : sendable(this.#plan, "Bag.topK", "score", by);
     const top = await this.#aggregate({ kind: "topK", count, score }, options) as Scored[];
     return top.map(([, row]) => row);
   }
@@ -472,7 +475,7 @@ export class Bag<out T> implements AsyncIterable<T> {
   }
 
   #step<U>(kind: FunctionStep["kind"], fn: AnyFunction, options?: StepOptions<never>): Bag<U> {
-    const planned = plannedStep(kind, sendable(`Bag.${kind}`, "fn", fn), options);
+    const planned = plannedStep(kind, sendable(this.#plan, `Bag.${kind}`, "fn", fn), options);
     const { limit, step: { size } } = planned;
     const next = this.#then<U>(async (job, stage) => {
       if (limit !== undefined) return await withLimitedStep(job, stage, planned, limit);
@@ -525,15 +528,17 @@ const BAG: Validator = {
  * Checks a user's function now, while the user's file is on the stack: an imported function is found through
  * that file's imports. Its outer variables are read now, too.
  */
-function sendable(what: string, name: string, fn: AnyFunction): UserFunction {
+function sendable(plan: Plan, what: string, name: string, fn: AnyFunction): UserFunction {
   checkArgument(what, name, fn, FUNCTION);
-  return fixedValue(fn, sendable) as UserFunction;
+  const fixed = fixedValue(fn, sendable);
+  checkRows(fixed, () => itemsOf(plan));
+  return fixed as UserFunction;
 }
 
-function foldOf(what: string, fold: AnyFunction, initial: unknown, combine: AnyFunction): Fold {
+function foldOf(plan: Plan, what: string, fold: AnyFunction, initial: unknown, combine: AnyFunction): Fold {
   return {
-    fold: sendable(what, "fold", fold),
+    fold: sendable(plan, what, "fold", fold),
     initial: fromBytes(toBytes(initial, "initial")),
-    combine: sendable(what, "combine", combine),
+    combine: sendable(plan, what, "combine", combine),
   };
 }

@@ -13,6 +13,8 @@ export interface Plan {
   readonly pure: boolean | undefined;
   /** Whether it shows the program where its partitions begin. */
   readonly showsPartitions?: boolean;
+  /** The items that `from` was given, as the program has them. */
+  readonly items?: readonly unknown[] | undefined;
   /** Builds its last stage from those of `inputs`. */
   build(job: Job, ...inputs: Stage[]): Stage | Promise<Stage>;
 }
@@ -43,4 +45,11 @@ export function lastStage(job: Job, last: Plan): Promise<Stage> {
     return stage;
   };
   return build(last);
+}
+
+/** Returns the items of all Bags from `from` that a Bag is made of. */
+export function itemsOf(last: Plan): (readonly unknown[])[] {
+  const plans = new Set([last]);
+  for (const { inputs } of plans) for (const input of inputs) plans.add(input);
+  return [...plans].flatMap(({ items }) => items === undefined ? [] : [items]);
 }

@@ -57,13 +57,14 @@ export function from<T>(client: Submitter, items: Iterable<T>, options: FromOpti
   checkOptions("from", options, FROM_OPTIONS);
   const rows = listFrom("from", "an array or another iterable of items", items);
   const { partitions = Math.min(Math.max(rows.length, 1), DEFAULT_PARTITIONS_MAX) } = options;
-  const all = located([...rows], (index) => [ITEMS, index]);
+  const own = [...rows];
+  const all = located(own, (index) => [ITEMS, index]);
   const bounds = boundsOf(0, rows.length, partitions);
   const runs = bounds.slice(1).map((end, i) => sliceOf(all, bounds[i] as number, end));
   const pieces = runs.map((run) => pieceOf(chunksOfRows(run)));
   const counts = runs.map(({ length }, i) => ({ rows: length, bytes: pieces[i]?.length ?? 0 }));
   const stage = { ...stageOf("from", pieces.map((piece) => ({ pieces: [piece] }))), counts };
-  return newBag(submitter, () => stage);
+  return newBag(submitter, () => stage, own);
 }
 
 /**

@@ -5,6 +5,7 @@
 
 import { decodeMsgpack } from "../../msgpack/msgpack.ts";
 import type { CachedCall } from "./cached_tasks.ts";
+import { takeCallValues } from "./call_values.ts";
 import { fieldsOfBody } from "./function_name.ts";
 
 /** What a function's body says about the arguments of its tasks. */
@@ -33,8 +34,9 @@ export function layoutOf(body: Uint8Array): CallLayout {
 export function ownArguments({ wrapper, capturesInputs }: CallLayout, args: readonly unknown[]): unknown[] {
   const index = wrapper === "cached" ? (args.at(-1) as CachedCall)[0] : 0;
   const own = wrapper === "fused"
-    ? args[0] as unknown[]
+    ? [...args[0] as unknown[]]
     : args.slice(0, wrapper === "cached" ? -1 : undefined);
+  takeCallValues(own);
   return capturesInputs[index] === true ? own.slice(0, -1) : own;
 }
 

@@ -150,6 +150,7 @@ class CloneReader {
     }
     const root = this.#value();
     for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
+    this.#options.onObjects?.(this.#objects);
     return root;
   }
 

@@ -163,6 +163,7 @@ class CloneWriter {
     out.value(null); // placeholder for the buffer table
     this.#slot(value, -1, undefined);
     for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
+    this.#options.onObjects?.(this.#objects);
     const body = out.end();
     if (this.#buffers === undefined) return { body, buffers: [] };
     const { table, tableBytes, frames } = this.#buffers.finish();

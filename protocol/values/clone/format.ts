@@ -150,12 +150,16 @@ export interface EncodeOptions {
   readonly addressOf?: AddressOf | undefined;
   /** Recognizes the functions and objects that a closure sends outside of its data. Called once for each. */
   readonly linkOf?: (object: object) => Link | Rejection | undefined;
+  /** Receives all objects of the value, by their numbers. */
+  readonly onObjects?: (objects: readonly object[]) => void;
 }
 
 /** What a decoder may read besides data. Default for each: such objects are rejected. */
 export interface DecodeOptions {
   /** Creates actor handles. */
   readonly actorAt?: ActorAt | undefined;
+  /** Receives all objects of the value, by their numbers. */
+  readonly onObjects?: (objects: readonly object[]) => void;
   /** Resolves the links of a closure. */
   readonly links?: {
     /** Returns the function or object with this index. */

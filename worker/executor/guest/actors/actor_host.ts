@@ -1,6 +1,7 @@
 /** Hosts actor objects in the thread that created them, and runs their method calls in order. */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
+import { type CallValues, takeCallValues } from "../../../../protocol/messages/functions/call_values.ts";
 import { findTaskServices } from "../../../../runtime/task_client_interface.ts";
 
 type TaskFunction = (...args: unknown[]) => unknown;
@@ -19,9 +20,10 @@ interface HostedActor {
   values?: Captured;
 }
 
-/** Values whose `verify` throws if they have changed. */
+/** The outer variables of an actor's class. */
 interface Captured {
-  verify(): void;
+  /** Applies the values of one call to its arguments. `verify` throws if a variable has changed since. */
+  callWith(args: unknown[], own: CallValues | undefined): { verify(): void };
 }
 
 /** The actors of one thread, by actor id. */
@@ -111,12 +113,13 @@ export class ActorHost {
   }
 }
 
-function callMethod(hosted: HostedActor, name: string, args: readonly unknown[]): unknown { // hot: per call
+function callMethod(hosted: HostedActor, name: string, args: unknown[]): unknown { // hot: per call
   if (hosted.object === undefined) throw new Error("The actor has ended");
   const method = (hosted.object as Readonly<Record<string, unknown>>)[name];
   if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
+  const call = hosted.values?.callWith(args, takeCallValues(args));
   const value: unknown = Reflect.apply(method, hosted.object, args);
-  const verified = (result: unknown) => (hosted.values?.verify(), result);
+  const verified = (result: unknown) => (call?.verify(), result);
   if (!isPromiseLike(value)) return verified(value);
   return new Promise((resolve, reject) => {
     hosted.giveUp = reject;

@@ -10,7 +10,9 @@ import { sum } from "../../../../internal/sum.ts";
 import { decodeClone } from "../../../../protocol/values/clone/decode.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { THREAD } from "../actors/actor_host.ts";
-import { fingerprintOf } from "./fingerprint.ts";
+import { type CallValues, takeCallValues } from "../../../../protocol/messages/functions/call_values.ts";
+import { fingerprintOf, isSamePrint } from "./fingerprint.ts";
+import { joinObjects, type Watched } from "./shared_objects.ts";
 import { allChecks, type Imported, isClass } from "./import_function.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
 
@@ -88,18 +90,20 @@ export async function loadClosure(
   const captured = { number: -++closuresLoaded, variable, isAutomatic: fields["automatic"] === true, decode };
   const fn = (...args: unknown[]) => { // hot: per task
     const [shared, isTrusted] = (isLarge ? share(captured) : undefined) ?? [];
+    const own = takeCallValues(args);
     const instance = shared as Instance | undefined ??
       new Instance(closure, closure.inputs > 0 ? args.pop() as unknown[] : []).fill();
-    const root = instance.root as Imported["fn"];
+    const call = instance.callWith(args, own);
+    const root = call.fn;
     const result = closure.isClass && isClass(root) ? new root(...args) : root(...args);
     THREAD.verifyCallsWith(instance);
-    return isTrusted === true ? result : verified(result, instance);
+    return isTrusted === true ? result : verified(result, call);
   };
   return { fn, closure, check: allChecks(links.filter((link) => typeof link !== "string")) };
 }
 
 /** Returns the result of a task, or a promise of it, once `values` are known to be unchanged. */
-function verified(result: unknown, values: Instance): unknown { // hot: per task
+function verified(result: unknown, values: Pick<Call, "verify">): unknown { // hot: per task
   if (isPromiseLike(result)) return Promise.resolve(result).then((value) => verified(value, values));
   values.verify();
   return result;
@@ -130,11 +134,11 @@ export class Closure {
   }
 }
 
-/** A value that a task must not change. */
-interface Watched {
-  /** Describes it for an error. */
-  readonly what: string;
-  readonly read: () => unknown;
+/** One call of a closure. */
+interface Call {
+  readonly fn: Imported["fn"];
+  /** Throws a `TypeError` if a value has changed that the call must not change. */
+  verify(): void;
 }
 
 /** The functions of a closure, with one copy of their values. */
@@ -149,6 +153,8 @@ class Instance {
   readonly #setters: (Scope[0] | undefined)[] = [];
   readonly #inner: Instance[] = [];
   #watched: Watched[] = [];
+  /** The objects among the values, by number. */
+  #decoded: readonly object[] = [];
 
   /** Creates the functions, without their values. Takes what it needs from the start of `inputs`. */
   constructor(closure: Closure, inputs: unknown[]) {
@@ -179,6 +185,7 @@ class Instance {
   fill(): this {
     const { links, body, buffers } = this.#closure;
     this.root = decodeClone(body, buffers.map((buffer) => buffer.slice()), {
+      onObjects: (objects) => this.#decoded = objects,
       links: {
         at: (index) => this.at(index),
         capture: (fn, variables) => this.variables.set(fn, variables as Fields),
@@ -187,36 +194,84 @@ class Instance {
     this.#watched = [];
     links.forEach((link, index) => {
       if (typeof link === "string" || link.scope === undefined) return;
-      const { name, isClass, watched } = link.scope;
+      const { name, isClass } = link.scope;
       const fn = this.at(index);
       const variables = this.variables.get(fn) ?? {};
-      this.#setters[index]?.(variables);
+      this.#setters[index]?.(withGlobals(variables));
       if (isClass) {
         completeClass(fn as Imported["fn"], variables);
         this.#watched.push({ what: `a static field of "${name}"`, read: () => ({ ...fn }) });
       }
-      for (const variable of watched) {
-        const value = variables[variable];
-        if (typeof value !== "object" || value === null) continue;
-        this.#watched.push({ what: `the outer variable "${variable}" of "${name}"`, read: () => value });
-      }
+      this.#watched.push(...watchedIn(variables, link.scope));
     });
     this.#closure.prints ??= this.#watched.map(({ read }) => fingerprintOf(read(), this.#objects));
     return this;
   }
 
+  /** Applies the values of one call to its arguments, and returns the call. */
+  callWith(args: unknown[], own: CallValues | undefined): Call { // hot: per task
+    let fn = this.root as Imported["fn"];
+    if (own === undefined) return { fn, verify: () => this.verify() };
+    const [, variables, places] = own;
+    args.push(variables);
+    const watched = places.length === 0 ? [] : joinObjects(args, places, this.#decoded);
+    args.pop();
+    if (variables !== null) { // other tasks may be using this instance, so the call gets a function of its own
+      const { fn: make, scope } = this.#closure.links[0] as Required<Part>;
+      const [set, made] = make() as Scope;
+      set({ ...withGlobals(this.variables.get(fn) ?? {}), ...variables });
+      watched.push(...watchedIn(variables, scope));
+      fn = made;
+    }
+    const prints = watched.map(({ read }) => fingerprintOf(read(), this.#objects));
+    return { fn, verify: () => (this.verify(), this.#compare(watched, prints)) };
+  }
+
   /** Throws a `TypeError` if a watched value has changed. */
   verify(): void { // hot: per task
     for (const inner of this.#inner) inner.verify();
-    this.#watched.forEach(({ what, read }, index) => {
-      const [now, before = []] = [fingerprintOf(read(), this.#objects), this.#closure.prints?.[index]];
-      if (now.length === before.length && now.every((part, i) => Object.is(part, before[i]))) return;
+    this.#compare(this.#watched, this.#closure.prints ?? []);
+  }
+
+  #compare(watched: readonly Watched[], prints: readonly unknown[][]): void { // hot: per task
+    watched.forEach(({ what, read }, index) => {
+      if (isSamePrint(fingerprintOf(read(), this.#objects), prints[index] ?? [])) return;
       throw new TypeError(
         `The task changed ${what}. It has only a copy, so the change would be lost: return the new data ` +
           "instead, or change a copy that the function makes",
       );
     });
   }
+}
+
+function watchedIn(variables: Fields, { name, watched }: NonNullable<Part["scope"]>): Watched[] {
+  return watched.flatMap((variable) => {
+    const value = variables[variable];
+    if (typeof value !== "object" || value === null) return [];
+    return { what: `the outer variable "${variable}" of "${name}"`, read: () => value };
+  });
+}
+
+/**
+ * Returns the variables as their function sees them. Those that the entry `this` lists are names of the global
+ * object, and have only the globals that the program has added. The others are the thread's.
+ */
+function withGlobals(variables: Fields): Fields { // hot: per task
+  const names = variables["this"];
+  if (!Array.isArray(names)) return variables;
+  const overlays = names.map((name: string) => {
+    const ownerOf = (key: PropertyKey) =>
+      Object.hasOwn(variables[name] as object, key) ? variables[name] as object : globalThis;
+    const overlay = new Proxy(globalThis, {
+      get: (_, key) => Reflect.get(ownerOf(key), key),
+      set: (_, key, value) => Reflect.set(ownerOf(key), key, value),
+      has: (_, key) => key in ownerOf(key),
+      deleteProperty: (_, key) => Reflect.deleteProperty(ownerOf(key), key),
+      getOwnPropertyDescriptor: (_, key) => Reflect.getOwnPropertyDescriptor(ownerOf(key), key),
+    });
+    return [name, overlay];
+  });
+  return { ...variables, ...Object.fromEntries(overlays) };
 }
 
 /** The registered classes that have outer variables. All tasks of a thread have the same classes. */

@@ -62,3 +62,8 @@ function checksumOf(data: ArrayBufferView | ArrayBuffer): number {
       : new Uint8Array(data.buffer, data.byteOffset, data.byteLength),
   );
 }
+
+/** Whether two fingerprints are of equal values. */
+export function isSamePrint(one: readonly unknown[], other: readonly unknown[]): boolean {
+  return one.length === other.length && one.every((part, i) => Object.is(part, other[i]));
+}

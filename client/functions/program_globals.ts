@@ -1,0 +1,83 @@
+/** Tells the globals that the program has added or replaced from those of the platform. */
+
+import { findTaskServices } from "../../runtime/task_client_interface.ts";
+import { THREAD_GLOBALS } from "./executor_global_names.ts";
+import { programFiles } from "./program/program_files.ts";
+import { isInProgram } from "./shadowed_names.ts";
+import type { AnyFunction } from "./source_body.ts";
+
+/** What a function's source does with globals. */
+export interface GlobalUses {
+  /** The names that it uses, which are globals unless an outer variable has them. */
+  readonly names: readonly string[];
+  /** The properties that it names of the global object, each with the name by which it calls that object. */
+  readonly properties: readonly (readonly [owner: string, key: string, isWritten: boolean])[];
+}
+
+/** The names of the global object. */
+export const GLOBAL_OBJECTS: readonly string[] = ["globalThis", "self", "global"];
+
+/** The globals of a program's platform that threads lack, and that are enumerable like assigned ones. */
+const OF_PROGRAMS =
+  /^(?:alert|Bun|closed?|confirm|location|(?:local|session)Storage|name|on[a-z]+|prompt|window)$/;
+
+/** The globals when this package was loaded. Reading their values would load the code of lazy ones. */
+const original = new Map(Object.entries(Object.getOwnPropertyDescriptors(globalThis)));
+let sharers = 0;
+
+/** Says that tasks run with this program's own globals, until the result is disposed of. */
+export function shareGlobals(): Disposable {
+  sharers++;
+  return { [Symbol.dispose]: () => void sharers-- };
+}
+
+/** In a task, added globals are the caches of its thread, and the worker has wrapped some of the others. */
+function hasOwnGlobals(): boolean {
+  return sharers === 0 && findTaskServices() === undefined;
+}
+
+/** Whether the program has added a global. */
+export function isAdded(name: string): boolean {
+  if (THREAD_GLOBALS.has(name) || !Object.hasOwn(globalThis, name)) return false;
+  const before = original.get(name);
+  return (before === undefined ||
+    (before.enumerable === true && "value" in before && !OF_PROGRAMS.test(name))) &&
+    hasOwnGlobals();
+}
+
+const inProgram = new WeakMap<object, boolean>();
+
+/** Whether the program has replaced a global that threads have too. */
+export function isReplaced(name: string): boolean { // hot: per task
+  if (!THREAD_GLOBALS.has(name) || !hasOwnGlobals()) return false;
+  const value: unknown = Reflect.get(globalThis, name);
+  const before = original.get(name);
+  if (before !== undefined && "value" in before && !Object.is(before.value, value)) return true;
+  if (typeof value !== "function") return false;
+  // A module that was loaded before this package may have replaced it.
+  if (!inProgram.has(value)) inProgram.set(value, isInProgram(value as AnyFunction));
+  return inProgram.get(value) === true;
+}
+
+/** Whether a function names a global that is not as the platform has it. */
+export function usesChangedGlobal({ names, properties }: GlobalUses): boolean { // hot: per task
+  const isChanged = (name: string) => isAdded(name) || isReplaced(name);
+  return names.some(isChanged) || properties.some(([, key]) => isChanged(key));
+}
+
+/**
+ * Whether a global that a function assigns to is a cache of tasks: the program's files give it a value only in
+ * that function, or only if it has none.
+ *
+ * @param text The function's source.
+ */
+export function isCache(name: string, text: string): boolean {
+  const key = name.replace(/[^\w]/g, "\\$&");
+  const assignment = RegExp(
+    String
+      .raw`(?:globalThis|self|global)(?:\)?(?:\.${key}|\[["']${key}["']\])\s*=(?!=)|,\s*\{[^}]*\b${key}\b)`,
+  );
+  return !programFiles().some(({ source, code }) =>
+    source.includes(name) && assignment.test(code.replaceAll(text, ""))
+  );
+}
