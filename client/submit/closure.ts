@@ -65,7 +65,7 @@ export function closure<F extends ((...args: never[]) => unknown) | (new (...arg
     const capture = new Capture(closure);
     return closureBody(marked, planOfClosure(own, capture), capture, isForOneTask);
   };
-  bodyOf(); // reports errors at this call, and finds exports from this file
-  registerBody(marked, bodyOf);
+  const { labels } = bodyOf(); // reports errors at this call, and finds exports and the line from this file
+  registerBody(marked, (isForOneTask) => ({ ...bodyOf(isForOneTask), labels }));
   return marked as F;
 }
