@@ -75,7 +75,7 @@ export interface GraphOptions {
    * Whether each linear chain runs as one task. Its steps then pass their results within one thread's memory,
    * and get a copy only where sharing would be observable. A task is fused with its input if it has no other
    * input, no other task takes that input, and both have the same options, without `key` or `timeout`.
-   * Further rules are in `docs/internals/details.md`.
+   * Further rules are in `docs/internals/details/tasks.md`.
    *
    * The steps have no keys of their own: a chain fails, is retried and is shown as a whole, and other graphs
    * can't reuse its intermediate results. Default: the setting `optimization.fuse.delayed`, which is false.
