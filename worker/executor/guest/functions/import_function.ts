@@ -128,7 +128,8 @@ async function importError(
   explainImportError(cause);
   suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
   const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-  const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
+  // Deno wraps the errors of hooks and of its parser.
+  const reason = description.replace(/^TypeError: (?:Error: |(?=SyntaxError: ))/, "");
   const where = localCode.getStore() === undefined ? "on this worker" : "in this process";
   return new FunctionLoadError(`Cannot import "${url}" ${where}: ${withoutVersions(reason)}`, { cause });
 }
