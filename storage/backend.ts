@@ -49,11 +49,6 @@ export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Options for writing a file. */
 export interface WriteOptions {
-  /**
-   * Whether a local file gets the mode and group of its folder, whatever the umask, and missing folders are
-   * private to the user. Default: false, so the umask decides.
-   */
-  readonly followsFolder?: boolean;
   /** The file whose mode and group a local file gets, if it exists. Default: the one that is replaced. */
   readonly like?: string;
   /** The number of bytes, if it is known, so that a store refuses too many before the upload. */

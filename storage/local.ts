@@ -8,8 +8,6 @@ import { infoOf, realPath, unlessMissing } from "./local_info.ts";
 import type { Pattern } from "./pattern.ts";
 
 const READ_BYTES = 1024 * 1024;
-/** The sticky bit of a mode. */
-const STICKY = 0o1000;
 
 /** The backend of absolute local paths. */
 export const local: Backend = {
@@ -55,17 +53,16 @@ export const local: Backend = {
     }
   },
 
-  async write(path, chunks, { followsFolder = false, like = path } = {}) {
+  async write(path, chunks, { like = path } = {}) {
     const folder = dirname(path);
-    const replaced = followsFolder ? undefined : await unlessMissing(stat(like));
+    const replaced = await unlessMissing(stat(like));
     if (replaced?.isFile() === false) throw new StorageError(`Cannot replace ${like}: it is not a file.`);
-    await mkdir(folder, { recursive: true, mode: followsFolder ? 0o700 : 0o777 });
+    await mkdir(folder, { recursive: true });
     // The leading dot hides the file from globs, if the process is killed before the rename.
     const temporary = join(folder, `.${basename(path)}.${crypto.randomUUID()}.tmp`);
-    const handle = await open(temporary, "wx", followsFolder || replaced ? 0o600 : 0o666);
+    const handle = await open(temporary, "wx", replaced ? 0o600 : 0o666);
     try {
       try {
-        if (followsFolder) await shareLike(await stat(folder), handle);
         if (replaced !== undefined) await keepMode(replaced, handle);
         for await (const chunk of chunks) {
           for (let done = 0; done < chunk.length;) done += (await handle.write(chunk, done)).bytesWritten;
@@ -112,16 +109,6 @@ async function keepMode({ mode, gid }: Stats, file: FileHandle): Promise<void> {
   // If the user is not in that group, the file keeps another one, which gets no more than "others".
   if ((await file.stat()).gid !== gid) await file.chown(-1, gid).catch(() => mode &= 0o707 | (mode & 7) << 3);
   await file.chmod(mode & 0o777).catch(() => {}); // some file systems, such as FAT, have no modes
-}
-
-/** Gives those who may read or write a folder the same rights to a new private file in it. */
-async function shareLike({ mode, gid }: Stats, file: FileHandle): Promise<void> {
-  // In a sticky folder, such as /tmp, nobody may replace another user's file, so nobody may write to it.
-  let shared = mode & (mode & STICKY ? 0o044 : 0o066);
-  if (shared === 0) return;
-  // If the user is not in the folder's group, the file keeps another group, which counts as "others".
-  await file.chown(-1, gid).catch(() => shared = (shared & 0o006) * 0o011);
-  await file.chmod(0o600 | shared).catch(() => {}); // some file systems, such as FAT, have no modes
 }
 
 /** Number of files whose status is requested at the same time. */

@@ -3,7 +3,8 @@
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { FileChangedError, type FileInfo, joinUrl, schemeOf, Storage } from "../../storage/storage.ts";
+import { type FileInfo, joinUrl, schemeOf, Storage } from "../../storage/storage.ts";
+import { type EntryFiles, entryFilesIn } from "./entry_files.ts";
 import {
   DamagedEntryError,
   decodeEntry,
@@ -32,15 +33,19 @@ const PARALLEL = 32;
 export class CacheFolder {
   readonly #storage = new Storage();
   readonly #folder: string;
+  readonly #entries: EntryFiles;
+  /** The permissions that are known to be granted. A query takes as long as a system call. */
+  readonly #may = { read: false, write: false };
 
   /** @param folder An absolute path, or an `s3:` URL. */
   constructor(folder: string) {
     this.#folder = folder;
+    this.#entries = entryFilesIn(folder, this.#storage);
   }
 
   /** Whether there is an entry for a key. It may be damaged. */
-  async has(key: string): Promise<boolean> {
-    return await this.#stat(entryFile(key)) !== undefined;
+  has(key: string): Promise<boolean> {
+    return this.#access("read", () => this.#entries.has(entryFile(key)));
   }
 
   /**
@@ -49,24 +54,22 @@ export class CacheFolder {
    * @param warn Called when an entry is damaged. That entry is deleted.
    */
   async read(key: string, warn: (message: string) => void): Promise<Serialized | undefined> {
-    const file = await this.#stat(entryFile(key));
-    if (file === undefined) return undefined;
+    const bytes = await this.#access("read", () => this.#entries.read(entryFile(key)));
     try {
-      return decodeEntry(key, await this.#storage.readBytes(file));
+      return bytes && decodeEntry(key, bytes);
     } catch (error) {
-      if (error instanceof FileChangedError) return undefined; // deleted, or replaced by a second writer
       if (!(error instanceof DamagedEntryError)) throw this.#failure("read", error);
-      warn(`The cache entry "${file.url}" is damaged (${error.message}), so its task is computed again`);
-      await this.#access("write", () => this.#storage.remove(file.url));
+      const url = joinUrl(this.#folder, entryFile(key));
+      warn(`The cache entry "${url}" is damaged (${error.message}), so its task is computed again`);
+      await this.#access("write", () => this.#storage.remove(url));
       return undefined;
     }
   }
 
   /** Stores a result atomically. If several writers store one key, the last one wins. */
   write(key: string, result: Serialized): Promise<void> {
-    const url = joinUrl(this.#folder, entryFile(key));
     const pieces = encodeEntry(key, result);
-    return this.#access("write", () => this.#storage.write(url, pieces, { followsFolder: true }));
+    return this.#access("write", () => this.#entries.write(entryFile(key), pieces));
   }
 
   /** Returns the entries of all versions, sorted by key; with `name`, only those of that function. */
@@ -92,20 +95,17 @@ export class CacheFolder {
 
   /** Throws Deno's own error if this process lacks a permission for a local folder. It never prompts. */
   checkPermission(name: "read" | "write"): void {
-    if (schemeOf(this.#folder) !== undefined || runtime.may({ name, path: this.#folder })) return;
+    this.#may[name] ||= schemeOf(this.#folder) !== undefined || runtime.may({ name, path: this.#folder });
+    if (this.#may[name]) return;
     const why = `Requires ${name} access to "${this.#folder}", run again with the --allow-${name} flag`;
     throw this.#failure(name, runtime.notAllowed(why));
-  }
-
-  #stat(file: string): Promise<FileInfo | undefined> {
-    return this.#access("read", () => this.#storage.stat(joinUrl(this.#folder, file)));
   }
 
   #files(): Promise<FileInfo[]> {
     return this.#access("read", () => Array.fromAsync(this.#storage.list(this.#folder, 1)));
   }
 
-  async #access<T>(kind: "read" | "write", operation: () => Promise<T>): Promise<T> {
+  async #access<T>(kind: "read" | "write", operation: () => T | Promise<T>): Promise<T> {
     this.checkPermission(kind);
     try {
       return await operation();

@@ -58,3 +58,20 @@ Deno.test("CacheFolder has a whole entry after concurrent writes, and ignores ot
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("CacheFolder takes an entry that a power failure has emptied or zeroed for a miss", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const [cache, key] = [new CacheFolder(`${folder}/new`), `f-${HASH}`];
+    const path = `${folder}/new/${entryFile(key)}`;
+    for (const tear of [() => new Uint8Array(), (bytes: Uint8Array) => bytes.fill(0, 4096, 8192)]) {
+      await cache.write(key, serializeValue(new Uint8Array(20_000).fill(1)));
+      await Deno.writeFile(path, tear(await Deno.readFile(path)));
+      const warnings: string[] = [];
+      assertEquals(await cache.read(key, (warning) => warnings.push(warning)), undefined);
+      assertEquals([warnings.length, await cache.has(key)], [1, false]);
+    }
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
