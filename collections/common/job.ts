@@ -5,11 +5,12 @@ import { type Future, markRead, ownerOf, stateOf } from "../../client/futures/fu
 import type { ProgressReport } from "../../client/futures/progress_report.ts";
 import { type Delayed, reuseWhileHeld } from "../../client/graph/delayed.ts";
 import { type TaskOptions, withSignal } from "../../client/options/task_options.ts";
-import { withoutOptions } from "../../client/submitter.ts";
+import { sessionOf, withoutOptions } from "../../client/submitter.ts";
 import { assert } from "../../internal/assert.ts";
 import { DistributedError } from "../../internal/errors.ts";
 import type { Validators } from "../../runtime/options/options.ts";
 import { FUNCTION, SIGNAL } from "../../internal/options/validators.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { HINT, STEPS } from "../../protocol/messages/types/collection_tasks.ts";
 import type { ReportedPart } from "../../protocol/messages/types/part_ranges.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -17,7 +18,6 @@ import type { Source } from "../formats/common/format.ts";
 import { FailedRows } from "./failed_rows.ts";
 import { JobProgress } from "./progress.ts";
 import { SharedStorage } from "./shared_storage.ts";
-import { threadCount } from "./thread_count.ts";
 import { commonTask } from "./task_functions.ts";
 import type { Output, Pack, Planned, Skipped } from "./tasks/contract.ts";
 import { toBytes } from "./tasks/pieces.ts";
@@ -367,4 +367,17 @@ export class Job implements Disposable {
     this.release([...this.#futures]);
     this.progress[Symbol.dispose]();
   }
+}
+
+/** Returns the number of threads of the workers that may run a submitter's tasks now, and at least 1. */
+async function threadCount(submitter: Submitter, signal: AbortSignal | undefined): Promise<number> {
+  const [, { workers, allowOtherWorkers }] = withoutOptions(submitter, ["workers", "allowOtherWorkers"]);
+  const [{ scheduler }, wait] = [sessionOf(submitter), withSignal({}, signal)];
+  const ask = () =>
+    Promise.all([
+      scheduler.runningWorkers(0, allowOtherWorkers ? null : workers ?? null, wait),
+      scheduler.ask(SCHEDULER_OPERATIONS.ncores, { workers: null }, wait, "workers"),
+    ]);
+  const [running, threads] = await scheduler.despiteRestarts(ask, signal);
+  return Math.max(sum(running, (address) => threads[address] ?? 0), 1);
 }

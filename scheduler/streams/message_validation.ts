@@ -3,6 +3,7 @@
  * the state machine.
  */
 
+import { createHash } from "node:crypto";
 import type { Refusals } from "../../security/live/refusals.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import type { RateLimitedLog } from "../../comm/core/rate_limited_log.ts";
@@ -24,7 +25,6 @@ import { mayUse, whyDenied } from "../../protocol/messages/types/operation_table
 import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { type OnMessages, parseBatch } from "../../comm/rpc/handle_stream.ts";
-import { checkFunctions } from "../driver/function_hashes.ts";
 import type { ClientPeer, PeerRegistry, WorkerPeer } from "../driver/peer_registry.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
@@ -202,4 +202,22 @@ function confined(message: ClientStreamMessage, parent: Permissions): ClientStre
     annotations: confine(annotations),
     ...variants && { variants: variants.map(confine) },
   };
+}
+
+/**
+ * Checks that the hash of each function body is correct. All clients share the stored bodies, so a body
+ * stored under a wrong hash would run in place of another client's function.
+ *
+ * @throws {MessageError} If a hash is wrong.
+ */
+function checkFunctions(messages: readonly ClientStreamMessage[]): void {
+  for (const message of messages) { // hot: per message
+    if (message.op !== "update-graph") continue;
+    for (const [hash, body] of message.functions) {
+      if (createHash("sha256").update(body).digest("hex") === hash) continue;
+      throw new MessageError(
+        `Cannot handle "update-graph": the body of function ${hash} does not match its hash`,
+      );
+    }
+  }
 }

@@ -8,8 +8,10 @@ import { orAborted } from "../../../internal/async/deadline.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import { printableLines } from "../../../internal/escape_for_display.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { AlignedText, type TextRow } from "../../../collections/table/output/aligned_text.ts";
 import { query } from "../../../collections/table/query.ts";
 import type { Table } from "../../../collections/table/table.ts";
+import type { Schema } from "../../../collections/table/tasks/common/contract.ts";
 import { withTextRows } from "../../../collections/table/text_rows.ts";
 import { CONFIG_FLAGS, configFromFlags } from "../../flags/config_flags.ts";
 import {
@@ -27,7 +29,6 @@ import { printText } from "../../program/run_as_process.ts";
 import { inTermsOfFlags } from "./advice.ts";
 import { INPUT_FLAGS, inputsFromFlags, tablesOf } from "./inputs.ts";
 import { OUTPUT_FLAGS, outputFromFlags, writeResult } from "./output.ts";
-import { resultText } from "./result_text.ts";
 
 const FLAGS: Flags = {
   ...INPUT_FLAGS,
@@ -147,4 +148,17 @@ function printRows(client: Client, table: Table, signal: AbortSignal): Promise<v
     const bytes = ReadableStream.from(resultText(columns, batches)).pipeThrough(new TextEncoderStream());
     return orAborted(bytes.pipeTo(Deno.stdout.writable, { preventClose: true, preventAbort: true }), signal);
   });
+}
+
+/**
+ * Yields the text of a table, with a line for each row. Nothing is yielded before the first rows, so a job
+ * that fails early prints only its error.
+ */
+async function* resultText(
+  columns: Schema,
+  batches: AsyncIterable<readonly TextRow[]>,
+): AsyncGenerator<string> {
+  const table = new AlignedText(columns);
+  for await (const batch of batches) if (batch.length > 0) yield table.lines(batch);
+  yield table.lines([]); // the head, if there were no rows
 }
