@@ -35,7 +35,7 @@ import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
-import { callValuesOf } from "./functions/function_source.ts";
+import { callValuesOf, checkBesideClasses } from "./functions/function_source.ts";
 import type { CapturedObjects } from "./functions/shared_objects.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
@@ -227,6 +227,7 @@ export class RemoteActor implements ActorCaller {
       () => "actors take values, not Futures; pass the result of await future.result() instead",
     );
     const sent = this.captured === undefined ? given : [...given, ...callValuesOf(given, this.captured)];
+    checkBesideClasses({ name: method, objects: this.captured }, given);
     const args = argumentsToSend(serializeCall(method, sent), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     const answer = signal === undefined && timeout === undefined

@@ -11,7 +11,8 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values/serialize.ts";
-import { argumentsFor, functionBody } from "./functions/function_source.ts";
+import { argumentsFor, checkBesideClasses, functionBody } from "./functions/function_source.ts";
+import { withOwnClasses } from "./functions/registered_classes.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session/session.ts";
 import { noWorkersMessage, typescriptWorkers } from "./connection/wait_for_workers.ts";
@@ -81,14 +82,16 @@ export async function runOnWorkers(
     );
   }
   session.lifecycle.checkOpen();
-  const made = functionBody(fn);
-  const { name, body } = made;
-  const args = argumentsFor(made, given);
-  extractFutures(
-    args,
-    () => "Client.run takes values, not Futures; pass the result of await future.result() instead",
-  );
-  const serialized = serializeArguments(args, sendActor);
+  const [{ name, body }, serialized] = withOwnClasses(() => {
+    const made = functionBody(fn);
+    const args = argumentsFor(made, given);
+    extractFutures(
+      args,
+      () => "Client.run takes values, not Futures; pass the result of await future.result() instead",
+    );
+    checkBesideClasses(made, given);
+    return [made, serializeArguments(args, sendActor)] as const;
+  });
   const program = programOf(session.scheduler.clientId);
   const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory), program };
   const what = `"${name}" on workers`;

@@ -38,6 +38,7 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/serialize.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { isSchedulerFull } from "../../protocol/messages/types/scheduler_full.ts";
+import { withOwnClasses } from "../functions/registered_classes.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenYielding } from "../submit/tokenize.ts";
 import { ScatterBatcher } from "./scatter_batcher.ts";
@@ -178,7 +179,7 @@ export class Scatterer {
     options.signal?.throwIfAborted();
     const { scheduler: { isPython }, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
-    const given = isPython ? serializeForBoth(value) : serializeValue(value);
+    const given = isPython ? serializeForBoth(value) : withOwnClasses(() => serializeValue(value));
     // Copy the value if the caller may modify it, or if workers in this process would keep the caller's
     // buffer.
     const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;

@@ -24,9 +24,10 @@ import { importedUsesOf } from "./exported_functions.ts";
 import { Capture, type Plan, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
 import { closures, isFuture, noteErrorClass } from "./known_bodies.ts";
+import { automaticName } from "./own_classes.ts";
 import { globalHolders } from "./outer_variables.ts";
 import { isSmallData, type Known, LARGE_BYTES, readPartOf } from "./sent_values.ts";
-import { CapturedObjects } from "./shared_objects.ts";
+import { CapturedObjects, objectsIn } from "./shared_objects.ts";
 import { isInProgram } from "./shadowed_names.ts";
 import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
@@ -44,6 +45,8 @@ const WITH_CODEC: Rejection = {
 
 /** The bodies of the registered classes, and of the classes that those use. All functions must get these. */
 let pinned: ReadonlyMap<object, NamedFunctionBody> = new Map();
+/** The closure of the registered classes, if they have values. Other closures refer to its objects. */
+let ofClasses: NamedFunctionBody | undefined;
 /** The latest bytes for each code. Using them again saves hashing, and keeps what was derived from them. */
 const latest = new WeakMap<Uint8Array, { readonly body: WeakRef<Uint8Array>; readonly hash: FunctionHash }>();
 
@@ -93,11 +96,17 @@ function hashed(body: Uint8Array, code: Uint8Array = body): Pick<NamedFunctionBo
 export function registeredBodies(
   functions: readonly AnyFunction[],
   entry: AnyFunction,
-): { readonly bodyOf: (fn: AnyFunction) => Uint8Array; readonly hasValues: boolean } {
+): {
+  readonly bodyOf: (fn: AnyFunction) => Uint8Array;
+  readonly hasValues: boolean;
+  readonly objects: CapturedObjects;
+} {
   const capture = new Capture(entry);
   capture.isOfClasses = true;
   const links = new Links(capture, new Map());
-  const group = links.bodyOf(functions, "classes");
+  const all = [...functions];
+  links.known.made.add(all);
+  const group = links.bodyOf(all, "classes");
   if (group.inputs !== undefined) throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
   const hasValues = links.captures.length > 0;
   const bodies = new Map(
@@ -108,7 +117,10 @@ export function registeredBodies(
     }),
   );
   pinned = new Map(bodies.entries().filter(([fn]) => isClass(fn)));
-  return { bodyOf: (fn) => (bodies.get(fn) as NamedFunctionBody).body, hasValues };
+  ofClasses = hasValues ? group : undefined;
+  const statics = objectsIn(Array.from(pinned.keys(), (type) => ({ ...type })).flatMap(Object.values));
+  const objects = (group.objects as CapturedObjects).with([...statics]);
+  return { bodyOf: (fn) => (bodies.get(fn) as NamedFunctionBody).body, hasValues, objects };
 }
 
 /** Collects the links of one closure while its values are encoded. */
@@ -120,8 +132,9 @@ class Links {
   /** The variables that the task gets with its arguments. */
   #variables: Record<string, unknown> | undefined = undefined;
   #objects: readonly object[] = [];
-  readonly #known: Known = {
-    isImported: (object) => this.#capture.origins?.imports.has(object) === true,
+  readonly known: Known = {
+    isLink: (object) => this.#capture.origins?.imports.has(object) || this.#inClasses(object) !== undefined,
+    linked: new Set(),
     parts: new Map(),
     made: new Set([ONE_CALL]),
   };
@@ -183,11 +196,17 @@ class Links {
     const isLarge = values.reduce((sum, { length }) => sum + length, 0) >= LARGE_BYTES;
     const largest = isLarge ? largestOf(this.captures) : undefined;
     const { isAutomatic, isExplicit } = this.#capture;
+    // A class may be registered after this closure is made. Its tasks must then have only one such class.
+    const names = this.#links.map(([type], index) =>
+      index > 0 && !this.#capture.isOfClasses && typeof type === "function" && isClass(type as AnyFunction) &&
+        !this.#pinned.has(type) && automaticName(type as AnyFunction) || null
+    );
     const body = encodeMsgpack({
       kind: "closure",
       name,
       links: links.map((link) => typeof link === "string" ? link : link.body),
       values,
+      names: names.some(Boolean) ? names : undefined,
       shares: sharing === "none" ? undefined : sharing,
       automatic: isAutomatic && !isExplicit || undefined,
       largest,
@@ -196,13 +215,13 @@ class Links {
     const code = this.#plan?.code;
     const functions = this.#links.flatMap(([object, link]) =>
       typeof link === "string" ? [] : [
-        object === ONE_CALL ? this.#root : typeof object === "function" ? object as AnyFunction : undefined,
+        object === ONE_CALL ? this.#root : typeof object === "function" ? object as AnyFunction : link.text,
       ]
     );
     const objects = new CapturedObjects(
       this.#objects,
-      functions.map((fn) => fn && (closures.get(fn)?.fn ?? fn)),
-      this.#known,
+      functions.map((fn) => typeof fn === "function" ? closures.get(fn)?.fn ?? fn : fn),
+      this.known,
       inputs,
     );
     const { hash, body: bytes } = hashed(body, code?.body);
@@ -255,12 +274,26 @@ class Links {
       this.#inputs.push(object);
       return this.#add(object, kind);
     }
+    const number = this.#inClasses(object);
+    if (ofClasses !== undefined && number !== undefined) {
+      const body = encodeMsgpack({
+        kind: "member",
+        name: "classes",
+        bodies: [ofClasses.body],
+        object: number,
+      });
+      return this.#add(object, { hash: bodyHash(body), body, name: "classes", text: "() => {}" });
+    }
     const rejection = capture.isAutomatic ? whyNotCaptured(object) : undefined;
     if (rejection !== undefined) return rejection;
     // The classes are not complete while their own values are decoded.
     return capture.isOfClasses && classWithPrototype(Object.getPrototypeOf(object))?.codec
       ? WITH_CODEC
       : undefined;
+  }
+
+  #inClasses(object: object): number | undefined {
+    return this.#capture.isOfClasses ? undefined : ofClasses?.objects?.numberOf(object);
   }
 
   #addFunction(fn: AnyFunction): Link | Rejection {
@@ -289,16 +322,16 @@ class Links {
     const ofTask: typeof sent = [];
     const holders: string[] = [];
     for (const [name, whole] of Object.entries(captures)) {
-      const value = readPartOf(whole, code.uses?.reads.get(name), this.#known);
+      const value = readPartOf(whole, code.uses?.reads.get(name), this.known);
       const isHolder = globalHolders.has(whole as object);
       if (isHolder) holders.push(name);
-      (fn === ONE_CALL && !isHolder && isSmallData(value, this.#known) ? ofTask : sent).push([name, value]);
+      (fn === ONE_CALL && !isHolder && isSmallData(value, this.known) ? ofTask : sent).push([name, value]);
     }
     if (holders.length > 0) sent.push(["this", holders]); // no variable has this name
     if (ofTask.length > 0) this.#variables = Object.fromEntries(ofTask);
     const variables = Object.fromEntries(sent);
     this.captures.push(variables);
-    this.#known.made.add(variables);
+    this.known.made.add(variables);
     return { index: this.#add(fn, code).index, captures: variables };
   }
 
@@ -314,6 +347,7 @@ class Links {
   }
 
   #add(object: object, link: NamedFunctionBody | "future" | "actor"): Link {
+    this.known.linked.add(object);
     return { index: this.#links.push([object, link]) - 1 };
   }
 }

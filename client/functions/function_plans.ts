@@ -10,7 +10,7 @@ import { declaredStatics } from "../../analysis/functions/function_properties.ts
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { scopesNeed } from "../../internal/v8/function_scopes.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
+import { classWithPrototype, nameInProgram } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { Later } from "./program/call_sites.ts";
 import { hasChangedSetting } from "./changed_classes.ts";
@@ -178,7 +178,11 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
  * A registered class goes with every task, which that would slow down, so it needs a changed setting.
  */
 function readsStatics(type: AnyFunction, capture: Capture): boolean {
-  if (classWithPrototype(type.prototype) !== undefined) {
+  const { name } = classWithPrototype(type.prototype) ?? {};
+  if (name !== undefined && name !== nameInProgram(name)) {
+    return hasProperties(type) && scopesNeed() === undefined;
+  }
+  if (name !== undefined) {
     return capture.isOfClasses && hasChangedSetting(type);
   }
   return capture.isAutomatic && hasProperties(type) && scopesNeed() === undefined;

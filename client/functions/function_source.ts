@@ -4,15 +4,15 @@
  */
 
 import { CALL_VALUES, type CallValues } from "../../protocol/messages/functions/call_values.ts";
-import { taskClasses } from "../../protocol/values/clone/value_types.ts";
 import { variantsBy } from "./body_hash.ts";
 import { type Later, shareSite } from "./program/call_sites.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
 import { inlineLabel, labelOf, NAMELESS } from "./function_labels.ts";
+import { classCount, currentClasses, registerReturned, withOwnClasses } from "./registered_classes.ts";
 import { checkApart } from "./shared_objects.ts";
-import { bodies, closures, placeholderFor } from "./known_bodies.ts";
+import { bodies, closures, isPlaceholder, placeholderFor } from "./known_bodies.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody, nameOf, textOf } from "./source_body.ts";
 
 export { type AnyFunction, FunctionSourceError, type NamedFunctionBody };
@@ -32,30 +32,47 @@ export function functionBody(
   later: Later = queueMicrotask,
   isForOneTask = false,
 ): NamedFunctionBody {
-  const classes = currentClasses(); // first, because the values of `fn` may refer to them
+  currentClasses(); // first, because the values of `fn` may refer to them
+  const count = classCount();
   const body = ownBody(fn, functionBody, later, isForOneTask);
-  return classes === undefined ? body : withClasses(body, classes);
-}
-
-function currentClasses(): Uint8Array | undefined { // hot: per task
-  return taskClasses()?.field ?? ownClasses(); // a task passes its program's classes on
-}
-
-let ownClasses = (): Uint8Array | undefined => undefined;
-
-/** Sets the function that returns the field `classes` of all bodies from now on. */
-export function sendClassesBy(classes: () => Uint8Array): void {
-  ownClasses = classes;
+  if (!isPlaceholder(fn) || closures.has(fn)) registerReturned(fn, (body.code ?? body).body);
+  return classCount() > count ? functionBody(fn, later, isForOneTask) : withClasses(body);
 }
 
 // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.
 const withTheirClasses = variantsBy((classes: Uint8Array) => ({ classes, shares: undefined }));
 
-function withClasses(plain: NamedFunctionBody, classes: Uint8Array): NamedFunctionBody { // hot: per task
+/** Adds the registered classes. */
+function withClasses(plain: NamedFunctionBody): NamedFunctionBody { // hot: per task
+  const classes = currentClasses(true)?.bytes;
+  if (classes === undefined) return plain;
   const made = { ...withTheirClasses(plain, classes), code: plain.code ?? plain };
   shareSite(made.hash, plain.hash);
   return made;
 }
+
+/**
+ * Checks that a function can get copies of some values, beside the classes that are registered by now.
+ *
+ * @throws {FunctionSourceError} If the result could differ, because the classes have the same objects.
+ */
+export function checkBesideClasses(
+  fn: Pick<NamedFunctionBody, "name" | "objects" | "text">,
+  values: readonly unknown[],
+): void { // hot: per task
+  const objects = currentClasses(true)?.objects;
+  if (objects === undefined) return;
+  const [name, code] = [fn.name, fn.objects?.code ?? [fn.text]];
+  const ofClass = "a static field or outer variable of a class";
+  checkApart(values, objects, { name, holders: `an argument and ${ofClass}`, code });
+  // A closure that was made before the class was registered has copies of its own.
+  if (fn.objects === undefined || checkedAt.get(fn.objects) === classCount()) return;
+  checkApart(fn.objects.copied(), objects, { name, holders: `an outer variable and ${ofClass}`, code });
+  checkedAt.set(fn.objects, classCount());
+}
+
+/** The number of registered classes that the objects of each closure were checked beside. */
+const checkedAt = new WeakMap<object, number>();
 
 /**
  * Serializes a function, without the registered classes.
@@ -73,7 +90,7 @@ export function ownBody(
   if (known !== undefined) return known;
   const capture = new Capture(entry, later);
   const plan = planOfTask(fn, capture);
-  if (plan.captures !== undefined) return closureBody(fn, plan, capture, isForOneTask);
+  if (plan.captures !== undefined) return withOwnClasses(() => closureBody(fn, plan, capture, isForOneTask));
   bodies.set(fn, plan.code);
   return plan.code;
 }
@@ -109,8 +126,9 @@ export function fixedValue(fn: AnyFunction, entry: AnyFunction): AnyFunction {
   currentClasses();
   const capture = new Capture(entry);
   const plan = planOfValue(fn, capture);
+  registerReturned(fn, plan.code.body);
   if (plan.captures === undefined) return fn;
-  const body = closureBody(fn, plan, capture);
+  const body = withOwnClasses(() => closureBody(fn, plan, capture));
   return body.isAutomatic === true ? placeholderFor(body) : fn;
 }
 
@@ -121,9 +139,13 @@ export function fixedValue(fn: AnyFunction, entry: AnyFunction): AnyFunction {
  */
 export function checkRows(fn: AnyFunction, rows: () => readonly unknown[]): void {
   const known = bodies.get(fn);
-  const { name = "", objects } = (typeof known === "function" ? known(false) : known) ?? {};
+  const body = typeof known === "function" ? known(false) : known;
+  const [name, objects] = [body?.name ?? nameOf(fn), body?.objects];
   if (objects?.isEmpty === false) {
     checkApart(rows(), objects, { name, holders: "a row and an outer variable" });
+  }
+  if (currentClasses(true)?.objects?.isEmpty === false) {
+    checkBesideClasses({ name, objects, text: textOf(fn) }, rows());
   }
 }
 
@@ -144,5 +166,8 @@ export function makerOf(make: AnyFunction): AnyFunction {
   if (bodies.has(make) || !isClass(make)) return make;
   currentClasses();
   const capture = new Capture(makerOf);
-  return placeholderFor(closureBody(make, planOfTask(make, capture, "maker"), capture));
+  for (const { value } of Object.values(Object.getOwnPropertyDescriptors(make.prototype))) {
+    if (typeof value === "function" && value !== make) registerReturned(value, new Uint8Array());
+  }
+  return placeholderFor(withOwnClasses(() => closureBody(make, planOfTask(make, capture, "maker"), capture)));
 }

@@ -3,7 +3,7 @@
  *
  * A value holds only the name of its class, so decoding never runs code that a peer has sent. The classes
  * themselves are sent in the body of each function. So a worker has them before it decodes the arguments, and
- * a task's key changes with their code.
+ * a task's key changes with their code. The program's plain classes are registered when they are first needed.
  */
 
 import { Buffer } from "node:buffer";
@@ -17,13 +17,18 @@ import {
   classNamed,
   classWithPrototype,
   type Codec,
+  nameInProgram,
+  removeClass,
+  taskClasses,
+  withAdoption,
 } from "../../protocol/values/clone/value_types.ts";
 import { callingFiles } from "./program/call_sites.ts";
 import { hasChangedSetting } from "./changed_classes.ts";
 import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
-import { sendClassesBy } from "./function_source.ts";
+import { automaticName, lineOf, returnedClasses } from "./own_classes.ts";
+import type { CapturedObjects } from "./shared_objects.ts";
 import { hiddenStateOf } from "./hidden_state.ts";
 import { isSubstituted, noteErrorClass } from "./known_bodies.ts";
 import { withoutAdvice } from "./refusal_advice.ts";
@@ -55,6 +60,9 @@ const registered = new Map<string, readonly AnyFunction[]>();
 /**
  * Lets instances of a class be arguments and results of the tasks that this program submits from now on. Call
  * it once in the program; workers need no set-up, and in a task it does nothing.
+ *
+ * A plain class of the program needs no such call if the program sends an instance, or if the source of a task's
+ * function shows that it returns one.
  *
  * ```ts
  * // needs --allow-sys
@@ -98,12 +106,65 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
     ? 'give both "encode" and "decode", or neither'
     : whyNotRegistered(fn, name, codec !== undefined);
   if (problem !== undefined) throw wrongArgument(`Cannot register class "${name}": ${problem}`);
+  add(fn, name, codec);
+}
+
+function add(Class: AnyFunction, name: string, codec?: Codec): void {
   addClass({ name, Class, codec });
-  noteHome(fn, callingFiles());
-  registered.set(name, [fn, ...codec === undefined ? [] : [codec.encode, codec.decode]]);
+  noteHome(Class, callingFiles());
+  registered.set(name, [Class, ...codec === undefined ? [] : [codec.encode, codec.decode]]);
   // Serialize the classes at the next submit, because a module that registers its own class is still running.
   field = undefined;
-  sendClassesBy(currentField);
+}
+
+/** Whether the classes are being serialized. */
+let isSerializing = false;
+
+/** Registers the class with this prototype and its parents, if they are plain, and can be sent. */
+function adopt(prototype: object): void {
+  const type: unknown = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
+  if (typeof type !== "function" || type.prototype !== prototype || findTaskServices() !== undefined) return;
+  if (classWithPrototype(prototype) !== undefined || automaticName(type as AnyFunction) === undefined) return;
+  const [count, before] = [registered.size, field];
+  for (const one of lineOf(type as AnyFunction)) {
+    if (classWithPrototype(one.prototype) === undefined) add(one, automaticName(one) as string);
+  }
+  if (isSerializing) return;
+  try {
+    currentClasses();
+  } catch { // The instance is refused with the advice to register its class, which then says why it can't be sent.
+    for (const name of [...registered.keys()].slice(count)) registered.delete(name), removeClass(name);
+    field = before;
+  }
+}
+
+/**
+ * Calls `encode`, which serializes values of the program, and registers the plain classes among them. If there
+ * are any, it is called again, because a closure refers to registered classes in another way.
+ */
+export function withOwnClasses<T>(encode: () => T): T { // hot: per task
+  const count = registered.size;
+  const encoded = withAdoption(adopt, encode);
+  return registered.size > count ? withOwnClasses(encode) : encoded;
+}
+
+/** Returns the number of registered classes. */
+export function classCount(): number {
+  return registered.size;
+}
+
+/** The bytes of the functions whose results were looked at. */
+const searched = new WeakSet<Uint8Array>();
+
+/**
+ * Registers the plain classes that a function visibly returns instances of.
+ *
+ * @param code The bytes of its code. Only the first function with these is looked at.
+ */
+export function registerReturned(fn: AnyFunction, code: Uint8Array): void { // hot: per task
+  if (searched.has(code)) return;
+  searched.add(code);
+  if (findTaskServices() === undefined) { for (const type of returnedClasses(fn)) adopt(type.prototype); }
 }
 
 function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): string | undefined {
@@ -113,23 +174,50 @@ function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): 
   const { Class: holder = Class } = classNamed(name) ?? {};
   if (holder !== Class) return 'another class has that name; give the option "name"';
   const { name: earlier = name } = classWithPrototype(Class.prototype) ?? {};
-  if (earlier !== name) return `it is already registered as "${earlier}"`;
+  if (earlier !== name && earlier === nameInProgram(earlier)) {
+    return `it is already registered as "${earlier}"`;
+  }
   const hidden = hasCodec ? undefined : hiddenStateOf(Class);
   return hidden && `${hidden}, which its own properties don't show; give the options "encode" and "decode"`;
 }
 
-/** The latest field `classes` (`docs/internals/wire.md`), and whether it has values of outer variables. */
-let field: { readonly bytes: Uint8Array; readonly hasValues: boolean } | undefined;
+/** The classes that go with each function. */
+export interface Classes {
+  /** The field `classes` (`docs/internals/wire.md`). */
+  readonly bytes: Uint8Array;
+  /** The objects in their outer variables and static fields; absent in a task. */
+  readonly objects?: CapturedObjects;
+}
 
-function currentField(): Uint8Array { // hot: per task
+/** The latest classes, and whether they have values of outer variables. */
+let field: (Classes & { readonly hasValues: boolean }) | undefined;
+
+/**
+ * Returns the classes as of now; undefined if there are none. A task passes its program's classes on.
+ *
+ * @param isFresh Whether their outer variables were read a moment ago, for the same call.
+ * @throws {FunctionSourceError} If one can't be sent.
+ */
+export function currentClasses(isFresh = false): Classes | undefined { // hot: per task
+  const inherited = taskClasses()?.field;
+  if (inherited !== undefined) return { bytes: inherited };
+  if (registered.size === 0 || (isFresh && field !== undefined)) return field;
   const isChanged = registered.values().some(([type]) => hasChangedSetting(type as AnyFunction));
-  if (field?.hasValues === false && !isChanged) return field.bytes;
-  const { bodyOf, hasValues } = serialized([...registered]);
+  if (field?.hasValues === false && !isChanged) return field;
+  let made: ReturnType<typeof serialized>;
+  try {
+    isSerializing = true;
+    made = withOwnClasses(() => serialized([...registered]));
+  } finally {
+    isSerializing = false;
+  }
+  const { bodyOf, hasValues, objects } = made;
   const bytes = encodeMsgpack(
     Array.from(registered, ([name, functions]) => [name, ...functions.map(bodyOf)]),
   );
-  if (field === undefined || Buffer.compare(field.bytes, bytes) !== 0) field = { bytes, hasValues };
-  return field.bytes;
+  const isSame = field !== undefined && Buffer.compare(field.bytes, bytes) === 0;
+  field = { bytes: isSame ? field?.bytes as Uint8Array : bytes, hasValues, objects };
+  return field;
 }
 
 function serialized(
@@ -142,7 +230,7 @@ function serialized(
     const why = cause instanceof Error ? withoutAdvice(cause) : messageOf(cause);
     throw new FunctionSourceError(
       `Cannot send the registered class "${
-        rows.at(-1)?.[0]
+        nameInProgram(rows.at(-1)?.[0] ?? "")
       }" to workers. Export it from a module, and import ` +
         `it in the file that registers it; "encode" and "decode" may be closures.\n${why}`,
       undefined,

@@ -14,8 +14,10 @@ export const LARGE_BYTES = 1000;
 
 /** What is known about the objects of one closure. */
 export interface Known {
-  /** Whether workers import an object. */
-  isImported(object: object): boolean;
+  /** Gets the objects that are sent as links. */
+  readonly linked: Set<object>;
+  /** Whether workers import an object, or have it from the registered classes. */
+  isLink(object: object): boolean;
   /** Gets each object of which only some properties are sent, with their names. */
   readonly parts: Map<object, readonly string[]>;
   /** Gets the objects that were made for sending, and that the program does not have. */
@@ -28,7 +30,7 @@ export interface Known {
  */
 export function readPartOf(value: unknown, reads: Reads | undefined, known: Known): unknown { // hot: per variable
   if (reads === undefined || reads.isWhole || typeof value !== "object" || value === null) return value;
-  if (isProxy(value) || isEnvironment(value) || known.isImported(value)) return value;
+  if (isProxy(value) || isEnvironment(value) || known.isLink(value)) return value;
   const entries: [key: string, value: unknown, reads: Reads][] = [];
   for (const [key, inner] of reads.properties) {
     const found = Object.getOwnPropertyDescriptor(value, key);
@@ -60,7 +62,7 @@ export function isSmallData(value: unknown, known: Known): boolean { // hot: per
     if ((bytes += typeof part === "string" ? 8 + part.length : 8) >= LARGE_BYTES) return false;
     if (typeof part === "function" || (typeof part === "string" && part.includes(KEY_MARK))) return false;
     if (typeof part !== "object" || part === null) continue;
-    if (isProxy(part) || known.isImported(part)) return false;
+    if (isProxy(part) || known.isLink(part)) return false;
     const isSmall = Array.isArray(part)
       ? part.length < LARGE_BYTES
       : isPlainPrototype(Object.getPrototypeOf(part));

@@ -6,7 +6,7 @@
 
 import { isProxy } from "node:util/types";
 import { mayCompareObjects } from "../../analysis/functions/identity_uses.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
 import { isFloatList } from "../../internal/v8/float_arrays.ts";
 import { entriesOf, type Place, type Step } from "../../protocol/messages/functions/call_values.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
@@ -16,12 +16,12 @@ import { type AnyFunction, textOf } from "./source_body.ts";
 
 /** The objects that were serialized with a function. */
 export class CapturedObjects {
-  /** The functions among them; undefined for a package's object. */
-  readonly code: readonly (AnyFunction | undefined)[];
+  /** The functions among them, or their source; undefined for one that is not known. */
+  readonly code: readonly (AnyFunction | string | undefined)[];
   /** Whether the program has none of them, apart from functions. */
   readonly isEmpty: boolean;
   readonly #objects: readonly object[];
-  readonly #parts: Known["parts"];
+  readonly #known: Known;
   readonly #inputs: ReadonlySet<object>;
   #numbers: Map<object, number> | undefined = undefined;
 
@@ -32,14 +32,25 @@ export class CapturedObjects {
   constructor(
     objects: readonly object[],
     code: CapturedObjects["code"],
-    { parts, made }: Pick<Known, "parts" | "made">,
+    known: Known,
     inputs: readonly object[] = [],
   ) {
     this.#objects = objects;
     this.code = code;
-    this.isEmpty = objects.every((object) => typeof object === "function" || made.has(object));
-    this.#parts = parts;
+    this.isEmpty = objects.every((object) => typeof object === "function" || known.made.has(object));
+    this.#known = known;
     this.#inputs = new Set(inputs);
+  }
+
+  /** Returns those that are sent as copies. */
+  copied(): object[] {
+    const { made, linked } = this.#known;
+    return this.#objects.filter((object) => !made.has(object) && !linked.has(object));
+  }
+
+  /** Returns these objects and some more. */
+  with(more: readonly object[]): CapturedObjects {
+    return new CapturedObjects([...this.#objects, ...more], this.code, this.#known);
   }
 
   /** Returns the number of an object. One that has a Future has none: as an argument, it has the result. */
@@ -53,7 +64,7 @@ export class CapturedObjects {
   /** Returns the places in `args` that have one of these objects. */
   placesIn(args: readonly unknown[]): Place[] { // hot: per task
     const places: Place[] = [];
-    if ((this.isEmpty && this.#parts.size === 0) || !args.some(isObject)) return places;
+    if ((this.isEmpty && this.#known.parts.size === 0) || !args.some(isObject)) return places;
     interface Found {
       readonly parent: Found | undefined;
       readonly step: Step;
@@ -73,7 +84,7 @@ export class CapturedObjects {
         if (!isObject(part) || found.has(part)) return;
         const number = this.numberOf(part);
         if (number !== undefined) return void places.push([rowOf(parent), step, number]);
-        const keys = this.#parts.get(part);
+        const keys = this.#known.parts.get(part);
         found.set(part, { parent, step, ...keys && { row: places.push([rowOf(parent), step, keys]) - 1 } });
       });
     }
@@ -130,7 +141,7 @@ export function checkApart(values: readonly unknown[], captured: CapturedObjects
     );
   }
   const mayCompare = [...captured.code, ...apart.code ?? []].some((fn) => {
-    const node = fn && syntaxOf(fn);
+    const node = fn === undefined ? undefined : syntaxOf(typeof fn === "string" ? fn : textOf(fn));
     return node === undefined || mayCompareObjects(node, (key) => isPrimitive.get(key) === true);
   });
   if (!mayCompare) return;
@@ -142,13 +153,16 @@ export function checkApart(values: readonly unknown[], captured: CapturedObjects
   );
 }
 
-const syntax = new WeakMap<AnyFunction, NonNullable<ReturnType<typeof parseFunction>>["node"] | undefined>();
+/** Maximum number of entries in `syntax`. */
+const SOURCES_MAX = 100;
+const syntax = new Map<string, ParsedFunction["node"] | undefined>();
 
-function syntaxOf(fn: AnyFunction): ReturnType<typeof syntax.get> {
+function syntaxOf(text: string): ParsedFunction["node"] | undefined {
+  if (syntax.size >= SOURCES_MAX) syntax.clear();
   try {
-    if (!syntax.has(fn)) syntax.set(fn, parseFunction(textOf(fn))?.node);
+    if (!syntax.has(text)) syntax.set(text, parseFunction(text)?.node);
   } catch { // a native function, or a method with private names
-    syntax.set(fn, undefined);
+    syntax.set(text, undefined);
   }
-  return syntax.get(fn);
+  return syntax.get(text);
 }

@@ -10,7 +10,7 @@ import { checkArgument, checkOptions, type Validators } from "../../runtime/opti
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
-import { argumentsFor, functionBody } from "../functions/function_source.ts";
+import { argumentsFor, checkBesideClasses, functionBody } from "../functions/function_source.ts";
 import { placeholderFor, refuseAsTask } from "../functions/known_bodies.ts";
 import { type Future, isFuture, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -236,7 +236,9 @@ export function delayed<P extends readonly unknown[], R>(
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
   return refuseAsTask((...given) => {
     const body = functionBody(source);
-    return newDelayed(first.name, callOf(placeholderFor(body), argumentsFor(body, given), own));
+    const call = callOf(placeholderFor(body), argumentsFor(body, given), own);
+    checkBesideClasses(body, given);
+    return newDelayed(first.name, call);
   }, ALREADY_DELAYED);
 }
 

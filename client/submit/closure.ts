@@ -7,6 +7,7 @@ import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { closureBody } from "../functions/closure_body.ts";
 import { Capture, planOfClosure } from "../functions/function_plans.ts";
 import { closures, isSubstituted, registerBody } from "../functions/known_bodies.ts";
+import { withOwnClasses } from "../functions/registered_classes.ts";
 import type { AnyFunction } from "../functions/source_body.ts";
 
 /**
@@ -63,7 +64,7 @@ export function closure<F extends ((...args: never[]) => unknown) | (new (...arg
   closures.set(marked, own);
   const bodyOf = (isForOneTask = false) => {
     const capture = new Capture(closure);
-    return closureBody(marked, planOfClosure(own, capture), capture, isForOneTask);
+    return withOwnClasses(() => closureBody(marked, planOfClosure(own, capture), capture, isForOneTask));
   };
   const { labels } = bodyOf(); // reports errors at this call, and finds exports and the line from this file
   registerBody(marked, (isForOneTask) => ({ ...bodyOf(isForOneTask), labels }));

@@ -1,5 +1,6 @@
 /** Serializes the arguments of a task, after its inputs were replaced by placeholders. */
 
+import { withOwnClasses } from "../functions/registered_classes.ts";
 import { isBorrowed, isolated } from "../../protocol/framing/payload_copies.ts";
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
 import type { TaskArguments } from "../../protocol/messages/types/run_spec.ts";
@@ -24,11 +25,13 @@ export interface PackedArguments {
 // hot: per task
 export function pack(args: readonly unknown[], addressOf: AddressOf = sendActor): PackedArguments {
   let hasActor = false;
-  const serialized = serializeArguments(args, (object) => {
-    const address = addressOf(object);
-    hasActor ||= address !== undefined;
-    return address;
-  });
+  const serialized = withOwnClasses(() =>
+    serializeArguments(args, (object) => {
+      const address = addressOf(object);
+      hasActor ||= address !== undefined;
+      return address;
+    })
+  );
   const payload = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
   return { payload, hasActor, mayAlias: !(payload instanceof Uint8Array) && isBorrowed(payload) };
 }

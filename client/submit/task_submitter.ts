@@ -14,7 +14,13 @@ import { type CachedTask, cachedTask } from "../cache/cached_tasks.ts";
 import { contentKeyOf, pureNotStated, warnNotCached } from "./content_keys.ts";
 import { absoluteFolder } from "../cache/location.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
-import { argumentsFor, functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
+import {
+  argumentsFor,
+  checkBesideClasses,
+  functionBody,
+  type NamedFunctionBody,
+} from "../functions/function_source.ts";
+import { classCount } from "../functions/registered_classes.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { ALONE, newSiblings } from "../futures/unawaited_tasks.ts";
@@ -61,7 +67,7 @@ interface PreparedTask {
   readonly inputs: readonly KeyState[];
   readonly contentKey: Key | undefined;
   readonly definition: string | undefined;
-  /** The function that is sent in place of the task's own, if the task uses a cache. */
+  /** The function that is sent in place of the task's own, if the task uses a cache or needs more classes. */
   readonly wrapper?: FunctionBody;
 }
 
@@ -135,7 +141,10 @@ export class TaskSubmitter {
     let body = this.#bodyOf(fn, true);
     // A pure task has the same key as in a map, unless each call would then send large values.
     if (this.pure && body.variables !== undefined && body.largest === undefined) body = this.#bodyOf(fn);
-    return this.#send(body, this.#prepare(body, this.#linked(argumentsFor(body, args)), false), ALONE);
+    const classes = classCount();
+    const linked = this.#linked(body, args);
+    if (classCount() > classes) return this.submit(fn, args); // the body lacks the classes of the arguments
+    return this.#send(body, this.#prepare(body, linked, false), ALONE);
   }
 
   /**
@@ -221,12 +230,12 @@ export class TaskSubmitter {
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const backpressure = new UploadBackpressure(this.#host.scheduler);
-      const prepare = this.#elementsOf(body, backpressure);
+      const prepare = this.#elementsOf(fn, body, backpressure);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), siblings);
       return new MapStream(this.#host, sources, submit, backpressure, this.#cancellation?.signal);
     }
     // Serialize all rows before sending the first, so that no task runs if one of them fails.
-    return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
+    return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(fn, body))
       .map((row) => this.#send(body, row, siblings));
   }
 
@@ -238,7 +247,7 @@ export class TaskSubmitter {
     checkIterables("Client.mapStream", [source]);
     const body = this.#bodyOf(fn);
     const backpressure = new UploadBackpressure(this.#host.scheduler);
-    const prepare = this.#elementsOf(body, backpressure);
+    const prepare = this.#elementsOf(fn, body, backpressure);
     // The stream owns its tasks, and cancels them when the loop is left.
     const submit = (element: unknown) => this.#send(body, prepare([element]), undefined);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
@@ -268,16 +277,22 @@ export class TaskSubmitter {
    * index.
    */
   #elementsOf(
+    fn: TaskFunction,
     body: NamedFunctionBody,
     backpressure?: UploadBackpressure,
   ): (args: readonly unknown[]) => PreparedTask {
-    let index = 0;
+    let [index, current, classes] = [0, body, classCount()];
     return (args) => { // hot: per task
       try {
-        const prepared = this.#prepare(body, this.#linked(argumentsFor(body, args)), true, undefined, index);
+        let linked = this.#linked(current, args);
+        if (classCount() > classes) { // the body lacks the classes of this element
+          current = this.#bodyOf(fn);
+          [linked, classes] = [this.#linked(current, args), classCount()];
+        }
+        const prepared = this.#prepare(current, linked, true, undefined, index);
         backpressure?.note(prepared.nbytes);
         index++;
-        return prepared;
+        return current === body ? prepared : { wrapper: current, ...prepared };
       } catch (error) {
         const message = `Element ${index} (from 0): ${messageOf(error)}`;
         if (error instanceof SerializationError) {
@@ -289,10 +304,13 @@ export class TaskSubmitter {
     };
   }
 
-  #linked(given: readonly unknown[]): LinkedArguments { // hot: per task
+  #linked(fn: NamedFunctionBody, given: readonly unknown[]): LinkedArguments { // hot: per task
     this.#checkOpen(); // first, because "client is closed" is a better error than "Future is unusable"
-    const { args, references, futures } = extractFutures(given, this.#refusal);
-    return { args: pack(args), references, inputs: ownStates(this.#host, futures) };
+    const { args, references, futures } = extractFutures(argumentsFor(fn, given), this.#refusal);
+    const classes = classCount();
+    const packed = pack(args);
+    if (classCount() === classes) checkBesideClasses(fn, given); // otherwise the caller starts again
+    return { args: packed, references, inputs: ownStates(this.#host, futures) };
   }
 
   // hot: per task

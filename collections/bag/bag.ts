@@ -3,6 +3,7 @@
  * user's arguments, and says which stages each operation makes.
  */
 
+import { withOwnClasses } from "../../client/functions/registered_classes.ts";
 import { type AnyFunction, checkRows, fixedValue } from "../../client/functions/function_source.ts";
 import { withoutOptions } from "../../client/submitter.ts";
 import { wrongArgument } from "../../internal/errors.ts";
@@ -538,7 +539,7 @@ function sendable(plan: Plan, what: string, name: string, fn: AnyFunction): User
 function foldOf(plan: Plan, what: string, fold: AnyFunction, initial: unknown, combine: AnyFunction): Fold {
   return {
     fold: sendable(plan, what, "fold", fold),
-    initial: fromBytes(toBytes(initial, "initial")),
+    initial: fromBytes(withOwnClasses(() => toBytes(initial, "initial"))),
     combine: sendable(plan, what, "combine", combine),
   };
 }

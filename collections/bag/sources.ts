@@ -1,5 +1,6 @@
 /** The functions that make a Bag from values or files. */
 
+import { withOwnClasses } from "../../client/functions/registered_classes.ts";
 import type { Submitter } from "../../client/client.ts";
 import { checkOptions, listFrom, type Validators } from "../../runtime/options/options.ts";
 import { type Bag, newBag, PARTITIONS } from "./bag.ts";
@@ -61,7 +62,7 @@ export function from<T>(client: Submitter, items: Iterable<T>, options: FromOpti
   const all = located(own, (index) => [ITEMS, index]);
   const bounds = boundsOf(0, rows.length, partitions);
   const runs = bounds.slice(1).map((end, i) => sliceOf(all, bounds[i] as number, end));
-  const pieces = runs.map((run) => pieceOf(chunksOfRows(run)));
+  const pieces = withOwnClasses(() => runs.map((run) => pieceOf(chunksOfRows(run))));
   const counts = runs.map(({ length }, i) => ({ rows: length, bytes: pieces[i]?.length ?? 0 }));
   const stage = { ...stageOf("from", pieces.map((piece) => ({ pieces: [piece] }))), counts };
   return newBag(submitter, () => stage, own);

@@ -9,6 +9,7 @@ export const ISOLATED: readonly string[] = [
   "protocol/framing/message_test.ts",
   "protocol/values/hostile_values_test.ts",
   "tests/bag/reduce_test.ts", // registers a class, which every later task would load
+  "tests/cluster/own_classes_test.ts", // likewise
   "tests/security/join_refusals_test.ts", // uses up the rate limit of the log, whose lines others wait for
   "worker/executor/guest/functions/fused_function_test.ts",
   "worker/executor/threads/thread_executor_test.ts",

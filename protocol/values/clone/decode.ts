@@ -14,7 +14,7 @@ import {
   ERROR_FIELDS,
   NESTING_MAX,
 } from "./format.ts";
-import { classNamed, platformType, type ValueType } from "./value_types.ts";
+import { classNamed, nameInProgram, platformType, type ValueType } from "./value_types.ts";
 import { SerializationError } from "../../msgpack/serialized.ts";
 import { markStored } from "./shared_result_views.ts";
 import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
@@ -410,9 +410,11 @@ function registeredClass(name: string, hasCodec: boolean): ValueType {
   const type = classNamed(name);
   if (type !== undefined && (type.codec !== undefined) === hasCodec) return type;
   throw new SerializationError(
-    `Cannot read an instance of "${name}": ` +
+    `Cannot read an instance of "${nameInProgram(name)}": ` +
       (type === undefined
-        ? `call registerClass(${name}) in the program, before it submits or reads the task. Python can't read it`
+        ? `call registerClass(${
+          nameInProgram(name)
+        }) in the program, before it submits or reads the task. Python can't read it`
         : `it was written ${
           hasCodec ? "with" : "without"
         } "encode", but the class is registered differently here`),

@@ -36,7 +36,7 @@ import { SerializationError, shownPath, Written } from "../../msgpack/serialized
 import { joinSlices, type SlicedFrame } from "../../msgpack/sliced_payload.ts";
 import { SLICE_BYTES, slicedBody } from "./sliced_body.ts";
 import { adviceFor } from "./error_hints.ts";
-import { classWithPrototype, type Codec, platformType, type ValueType } from "./value_types.ts";
+import { adoptedClass, classWithPrototype, type Codec, platformType, type ValueType } from "./value_types.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
@@ -268,6 +268,9 @@ class CloneWriter {
       if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
       return this.#newEncoded(CloneKind.Platform, object, tag, type.codec, id);
     }
+    const mayAdopt = tag === "Object" && this.#options.isBasic !== true && !isProbing && !needsCodec(object);
+    const adopted = mayAdopt ? adoptedClass(prototype as object) : undefined;
+    if (adopted !== undefined) return this.#newInstance(object, adopted, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
     const kind = this.#newBuiltin(object, tag, id);
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node puts symbols on its Buffers' memory

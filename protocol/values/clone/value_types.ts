@@ -122,6 +122,12 @@ export function addClass(type: ValueType): void {
   encodeAs(type);
 }
 
+/** Undoes {@linkcode addClass}. */
+export function removeClass(name: string): void {
+  byPrototype.delete(byName.get(name)?.Class.prototype as object);
+  byName.delete(name);
+}
+
 /** Makes a class known to this thread's encoder. */
 export function encodeAs(type: ValueType): void {
   byPrototype.set(type.Class.prototype as object, type);
@@ -170,4 +176,28 @@ export function taskClasses(): TaskClasses | undefined {
 /** Returns the registered class with this name: that of the running task, or else that of this program. */
 export function classNamed(name: string): ValueType | undefined {
   return (ofRunningTask()?.byName ?? byName).get(name);
+}
+
+let adopt: ((prototype: object) => void) | undefined;
+
+/** Calls `encode`, which must be synchronous. Meanwhile, `register` gets a chance with each unknown class. */
+export function withAdoption<T>(register: typeof adopt, encode: () => T): T { // hot: per task
+  const before = adopt;
+  adopt = register;
+  try {
+    return encode();
+  } finally {
+    adopt = before;
+  }
+}
+
+/** Returns the type of an unknown class, if the caller of {@linkcode withAdoption} registers it. */
+export function adoptedClass(prototype: object): ValueType | undefined {
+  adopt?.(prototype);
+  return classWithPrototype(prototype);
+}
+
+/** Returns the name that a class has in its program. One that was registered automatically has a suffix. */
+export function nameInProgram(name: string): string {
+  return name.replace(/#[\da-f]{8}\+*$/, "");
 }

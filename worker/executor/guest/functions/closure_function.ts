@@ -8,6 +8,7 @@
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { sum } from "../../../../internal/sum.ts";
 import { decodeClone } from "../../../../protocol/values/clone/decode.ts";
+import { taskClasses } from "../../../../protocol/values/clone/value_types.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { THREAD } from "../actors/actor_host.ts";
 import { type CallValues, takeCallValues } from "../../../../protocol/messages/functions/call_values.ts";
@@ -34,6 +35,8 @@ export interface Part extends Imported {
   readonly closure?: Closure;
   /** Present if the function belongs to the registered classes, and those have outer variables. */
   readonly group?: Group;
+  /** Present if the link is no function, but the object with this number among the values of `group`. */
+  readonly object?: number;
 }
 
 /** A new instance of a function with outer variables, and the setter of these variables. */
@@ -75,14 +78,18 @@ export async function loadClosure(
   fields: Fields,
   loadPart: (body: Uint8Array) => Promise<Part>,
 ): Promise<Part & { readonly closure: Closure }> {
-  const { links: given, values } = fields;
+  const { links: given, values, names } = fields;
   const isLink = (link: unknown) => link instanceof Uint8Array || link === "future" || link === "actor";
   const [body, ...buffers] = Array.isArray(values) ? values : [];
   if (!Array.isArray(given) || !given.every(isLink) || ![body, ...buffers].every(isBytes)) {
     throw new FunctionLoadError(`Cannot load a closure: its fields "links" and "values" are damaged`);
   }
   const links: Link[] = [];
-  for (const link of given) links.push(isBytes(link) ? await loadPart(link) : link);
+  for (const link of given) {
+    const registered = taskClasses()?.byName.get(Array.isArray(names) ? names[links.length] : "")?.Class;
+    if (registered !== undefined) links.push({ fn: registered as Imported["fn"] });
+    else links.push(isBytes(link) ? await loadPart(link) : link);
+  }
   const closure = new Closure(links, body, buffers);
   const decode = () => new Instance(closure, []).fill();
   const isLarge = closure.inputs === 0 && sum([body, ...buffers], ({ length }) => length) >= REUSED_BYTES_MIN;
@@ -168,6 +175,7 @@ class Instance {
         return inner.root as object;
       }
       link.group?.prepare();
+      if (link.object !== undefined) return link.group?.objectAt(link.object) ?? missingLink(index);
       if (link.scope === undefined) return link.fn;
       const [set, made] = link.fn() as Scope;
       this.#setters[index] = set;
@@ -179,6 +187,11 @@ class Instance {
   /** Returns what a link stands for. */
   at(index: number): object {
     return this.#objects[index] ?? missingLink(index);
+  }
+
+  /** Returns an object among the values. */
+  objectAt(number: number): object | undefined {
+    return this.#decoded[number];
   }
 
   /** Decodes the values, and gives them to the functions. */
@@ -286,6 +299,11 @@ export class Group {
   /** Returns a class or function of the group. It can be used after {@linkcode prepare}. */
   at(index: number): Imported["fn"] {
     return this.#instance.at(index) as Imported["fn"];
+  }
+
+  /** Returns an object among the values of the group, after {@linkcode prepare}. */
+  objectAt(number: number): object | undefined {
+    return this.#instance.objectAt(number);
   }
 
   /** Decodes the values if necessary. They may have instances, so the task's classes must be in effect. */

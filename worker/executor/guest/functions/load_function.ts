@@ -323,7 +323,10 @@ function memberOf(part: Imported, { members, promisify }: Fields): Imported {
 /** The groups of recent programs, by the hash of their closure. */
 const groups = new Map<string, Pick<Part, "check"> & { readonly group: Group }>();
 
-async function loadMember({ bodies, index }: Fields, checks: CheckSnippets | undefined): Promise<Part> {
+async function loadMember(
+  { bodies, index = 0, object }: Fields,
+  checks: CheckSnippets | undefined,
+): Promise<Part> {
   const [body] = Array.isArray(bodies) ? bodies : [];
   if (!(body instanceof Uint8Array)) {
     throw new FunctionLoadError(`Cannot load a class: its field "bodies" is damaged`);
@@ -336,7 +339,7 @@ async function loadMember({ bodies, index }: Fields, checks: CheckSnippets | und
     // Another task may have loaded it meanwhile.
     groups.set(hash, loaded = groups.get(hash) ?? { group: new Group(closure), check });
   }
-  return { ...loaded, fn: loaded.group.at(Number(index)) };
+  return { ...loaded, fn: loaded.group.at(Number(index)), ...typeof object === "number" && { object } };
 }
 
 function hashOf(body: Uint8Array): string {

@@ -5,7 +5,11 @@ import { shortened } from "../../../../internal/shortened.ts";
 import { isolated } from "../../../../protocol/framing/payload_copies.ts";
 import { type CallLayout, ownArguments } from "../../../../protocol/messages/functions/call_layout.ts";
 import { payloadOf, type PreviewRequest } from "../../../../protocol/messages/functions/input_preview.ts";
-import { type ValueType, withClassesNamed } from "../../../../protocol/values/clone/value_types.ts";
+import {
+  nameInProgram,
+  type ValueType,
+  withClassesNamed,
+} from "../../../../protocol/values/clone/value_types.ts";
 import { deserializeArguments, deserializeValue } from "../../../../protocol/values/serialize.ts";
 import { placeInputs } from "../../substitute_dependencies.ts";
 
@@ -39,7 +43,7 @@ function shownAs(text: string): object {
  * Returns an empty class with the name of a registered one. With a codec, it shows what `encode` returned.
  */
 function standInFor([name, hasCodec]: CallLayout["classes"][number]): [string, ValueType] {
-  const Class = Object.defineProperty(class {}, "name", { value: name });
+  const Class = Object.defineProperty(class {}, "name", { value: nameInProgram(name) });
   const codec = { encode: String, decode: (encoded: unknown) => Object.assign(new Class(), { encoded }) };
   return [name, { name, Class, codec: hasCodec ? codec : undefined }];
 }

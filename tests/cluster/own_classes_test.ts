@@ -1,0 +1,154 @@
+/** Instances of the program's plain classes, without `registerClass`. Each use is compared with a local call. */
+
+import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
+import { from } from "../../bag.ts";
+import { delayed, FunctionSourceError, registerClass, SerializationError } from "../../mod.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { halves, Segment } from "../support/fixtures/geometry.ts";
+
+Deno.test("Instances of plain classes are sent without registerClass", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const scale = 10;
+
+  await t.step(
+    "as arguments, also of a function that has the class, and in a later row of a map",
+    async () => {
+      class Shape {
+        area() {
+          return scale;
+        }
+      }
+      class Square extends Shape {
+        constructor(readonly side: number) {
+          super();
+        }
+        override area() {
+          return super.area() * this.side;
+        }
+      }
+      const look = (one: unknown) => one instanceof Shape ? [one.area(), one instanceof Square] : one;
+      const early = delayed(look);
+      const values = [1, new Square(2), new Shape()];
+      assertEquals(await client.gather(client.map(look, values)), values.map(look));
+      assertEquals(await client.compute(early(values[1])).result(), look(values[1]));
+    },
+  );
+
+  await t.step("as outer variables, scattered values, rows and arguments of run", async () => {
+    const [A, B, C, D] = [1, 2, 3, 4].map((factor) =>
+      class Scaler {
+        by = 2;
+        times(x: number) {
+          return factor * this.by * x;
+        }
+      }
+    );
+    const [a, b, c, d] = [new A!(), new B!(), new C!(), new D!()];
+    const once = (one: typeof a) => one.times(1);
+    assertEquals(await client.submit(() => a.times(5)).result(), a.times(5));
+    assertEquals(await client.submit(once, await client.scatter(b)).result(), once(b));
+    assertEquals(await from(client, [c]).map(once).toArray(), [once(c)]);
+    assertEquals(Object.values(await client.run(once, d)), [once(d)]);
+  });
+
+  await t.step("as results of functions, helpers, modules and actors, which other tasks take", async () => {
+    class Direct {
+      n = scale;
+    }
+    class Made {
+      n = 1;
+      static of() {
+        return new this();
+      }
+    }
+    class Listed {}
+    class Answer {}
+    const make = () => Made.of();
+    const functions = [() => ({ one: new Direct() }), () => make(), () => {
+      const all = [];
+      all.push(new Listed());
+      return all;
+    }] as (() => unknown)[];
+    for (const fn of functions) assertEquals(await client.submit(fn).result(), fn(), String(fn));
+    const parts = client.submit(halves, 8);
+    assertInstanceOf((await parts.result())[0], Segment);
+    assertEquals(await client.submit((all: Segment[]) => all.map((one) => one.length), parts).result(), [
+      4,
+      4,
+    ]);
+    await using oracle = await client.actor(
+      class {
+        ask() {
+          return new Answer();
+        }
+      },
+    );
+    assertInstanceOf(await oracle.ask(), Answer);
+  });
+
+  await t.step(
+    "with the current static fields, and one copy of what a class and a function share",
+    async () => {
+      const Kind = { Gross: {}, Net: {} };
+      class Price {
+        static rates = new Map<string, number>();
+        kind() {
+          return Price.rates.has("EUR") ? Kind.Gross : Kind.Net;
+        }
+      }
+      const isGross = (price: Price) => price.kind() === Kind.Gross;
+      assertEquals(
+        await client.submit((price: Price) => price.kind() === Kind.Net, new Price()).result(),
+        true,
+      );
+      Price.rates.set("EUR", 2);
+      assertEquals(await client.submit(isGross, new Price()).result(), true);
+    },
+  );
+
+  await t.step(
+    "unless their state is elsewhere, or the class can't be sent, which harms no other task",
+    async () => {
+      const [weights, stream] = [new WeakMap<object, number>(), new WritableStream()];
+      class Private {
+        #n = 1;
+        get n() {
+          return this.#n;
+        }
+      }
+      class Weighed {
+        constructor() {
+          weights.set(this, 1);
+        }
+      }
+      class Logger {
+        writer() {
+          return stream.getWriter();
+        }
+      }
+      for (const one of [new Private(), new Weighed(), new Logger(), new (class Table extends Map {})()]) {
+        assertThrows(() => client.submit((x: unknown) => x, one), SerializationError, "would lose its class");
+        assertThrows(() => client.submit(() => one), FunctionSourceError, "would lose its class");
+      }
+      assertEquals(await client.submit(() => 1).result(), 1);
+    },
+  );
+
+  await t.step("and may be registered later", async () => {
+    class Late {}
+    const task = delayed((one: Late) => [one instanceof Late, one])(new Late());
+    registerClass(Late, { name: "late" });
+    assertEquals(await client.compute(task).result(), [true, new Late()]);
+  });
+
+  await t.step("but not if they are a static field that the code may compare them with", () => {
+    class Colour {
+      static RED = new Colour("red");
+      constructor(readonly name: string) {}
+    }
+    const isRed = (colour: Colour) => colour === Colour.RED;
+    assertThrows(() => client.submit(isRed, Colour.RED), FunctionSourceError, "the same object");
+    assertThrows(() => from(client, [Colour.RED]).map(isRed), FunctionSourceError, "the same object");
+  });
+});
