@@ -6,6 +6,7 @@
 import { CALL_VALUES, type CallValues } from "../../protocol/messages/functions/call_values.ts";
 import { variantsBy } from "./body_hash.ts";
 import { type Later, shareSite } from "./program/call_sites.ts";
+import { withEnvironment } from "./environment_names.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
@@ -36,7 +37,7 @@ export function functionBody(
   const count = classCount();
   const body = ownBody(fn, functionBody, later, isForOneTask);
   if (!isPlaceholder(fn) || closures.has(fn)) registerReturned(fn, (body.code ?? body).body);
-  return classCount() > count ? functionBody(fn, later, isForOneTask) : withClasses(body);
+  return classCount() > count ? functionBody(fn, later, isForOneTask) : withClasses(withEnvironment(body));
 }
 
 // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.

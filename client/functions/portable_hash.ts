@@ -1,6 +1,6 @@
 /**
  * Hashes a function for a cache, without what does not change its results: the folder of its modules, so that
- * copies of a project share the cache, and the `settings` of a collection's tasks.
+ * copies of a project share the cache, the `settings` of a collection's tasks, and the names in `env`.
  */
 
 import { posix } from "node:path";
@@ -48,8 +48,8 @@ function portable(value: unknown): unknown {
 }
 
 function withoutSettings(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  const { settings, ...rest } = fields;
-  return settings === undefined ? fields : rest;
+  const { settings, env, ...rest } = fields;
+  return settings === undefined && env === undefined ? fields : rest;
 }
 
 /** Makes the URLs in the fields of a local module relative to that module. */

@@ -123,9 +123,9 @@ function loadUserFunction(
   checks: CheckSnippets | undefined,
   hash: string | undefined,
 ): TaskFunction {
-  const { kind, specifiers } = fields;
+  const { kind, specifiers, env } = fields;
   if (kind === "module") return preparedLater(importerOf(fields), fields);
-  if (kind === "closure" || specifiers !== undefined) {
+  if (kind === "closure" || specifiers !== undefined || env !== undefined) {
     return preparedLater(() => loadPart(body, checks), fields);
   }
   if (kind === "fused") return loadFused(fields["bodies"], checks);
@@ -148,7 +148,7 @@ function withClasses(fn: TaskFunction, classes: ProgramClasses | undefined): Tas
 
 /** Maximum number of entries in `programs`. */
 const PROGRAMS_MAX = 16;
-/** The classes of recent programs, by the hash of their field. The functions of a program share them. */
+/** The classes of recent programs, by the hash of their field. Each program loads them for itself. */
 const programs = new Map<string, ProgramClasses>();
 
 function programClasses(field: Uint8Array, checks: CheckSnippets | undefined): ProgramClasses {
@@ -262,6 +262,7 @@ function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunc
   const ready = new WeakMap<Program, TaskFunction>();
   const callFirst = async (args: readonly unknown[]) => {
     const callNow = callLater();
+    if (Array.isArray(body["env"])) { for (const name of body["env"]) callingProgram().expected.add(name); }
     const { fn: found, check } = await prepare();
     const fn: TaskFunction = isClass(found) ? (...args) => new found(...args) : found;
     // Check the imported modules again when the function has finished, as only then are its dynamic imports
@@ -283,10 +284,24 @@ function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunc
   return call;
 }
 
-/** Maximum number of entries in `classesByHash`. */
+/** Maximum number of entries in each map of {@linkcode Loaded}. */
 const CLASSES_MAX = 1000;
-/** The classes that were sent as source. All functions get the same class, so that `instanceof` works. */
-const classesByHash = new Map<string, TaskFunction>();
+
+/** What the functions of one program share, by the hash of its body. */
+interface Loaded {
+  /** The classes that were sent as source, so that `instanceof` works. */
+  readonly classesByHash: Map<string, TaskFunction>;
+  readonly groups: Map<string, Pick<Part, "check"> & { readonly group: Group }>;
+}
+
+const loadedBy = new WeakMap<Program, Loaded>();
+
+function loadedByCaller(): Loaded {
+  return loadedBy.getOrInsertComputed(
+    callingProgram(),
+    () => ({ classesByHash: new Map(), groups: new Map() }),
+  );
+}
 
 /** Loads a function or class, with everything that it needs to import first. */
 async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Promise<Part> {
@@ -298,6 +313,7 @@ async function loadPart(body: Uint8Array, checks: CheckSnippets | undefined): Pr
   if (fields["kind"] === "member") return await loadMember(fields, checks);
   const hash = hashOf(body);
   const { fields: resolved, check } = await withSpecifiers(fields);
+  const { classesByHash } = loadedByCaller();
   const known = classesByHash.get(hash);
   if (known !== undefined) return { fn: known, check };
   const fn = loadSource(resolved, checks, hash);
@@ -320,9 +336,6 @@ function memberOf(part: Imported, { members, promisify }: Fields): Imported {
   return { ...part, fn: promisify === true ? util.promisify(value) : value };
 }
 
-/** The groups of recent programs, by the hash of their closure. */
-const groups = new Map<string, Pick<Part, "check"> & { readonly group: Group }>();
-
 async function loadMember(
   { bodies, index = 0, object }: Fields,
   checks: CheckSnippets | undefined,
@@ -332,6 +345,7 @@ async function loadMember(
     throw new FunctionLoadError(`Cannot load a class: its field "bodies" is damaged`);
   }
   const hash = hashOf(body);
+  const { groups } = loadedByCaller();
   let loaded = groups.get(hash);
   if (loaded === undefined) {
     const { closure, check } = await loadClosure(decodeBody(body), (part) => loadPart(part, checks));

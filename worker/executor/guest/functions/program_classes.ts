@@ -22,15 +22,15 @@ const running = new AsyncLocalStorage<TaskClasses>();
 /** The classes of the latest task that had any. */
 let latest: TaskClasses | undefined;
 
-/** The registered classes of one program. */
+/** The registered classes that one field `classes` describes. */
 export class ProgramClasses {
   readonly #field: Uint8Array;
   readonly #loadPart: LoadPart;
-  #classes: TaskClasses | undefined = undefined;
-  /** The programs that have imported the modules of the classes. Equal programs share this object. */
-  readonly #importers = new WeakSet<Program>();
-  /** The values of the classes' outer variables, if they have any. */
-  #group: Group | undefined = undefined;
+  /** The classes of each program that has this field, and the values of their outer variables if they have any. */
+  readonly #loaded = new WeakMap<
+    Program,
+    { readonly classes: TaskClasses; readonly group: Group | undefined }
+  >();
 
   /** @param field The field `classes` of a function's body. */
   constructor(field: Uint8Array, loadPart: LoadPart) {
@@ -46,22 +46,20 @@ export class ProgramClasses {
    * differently.
    */
   run(task: () => unknown, onChange?: () => void): unknown { // hot: per task
-    const classes = this.#classes;
-    if (classes === undefined || !this.#importers.has(callingProgram())) {
-      return this.#load().then(() => this.run(task, onChange));
-    }
+    const { classes, group } = this.#loaded.get(callingProgram()) ?? {};
+    if (classes === undefined) return this.#load().then(() => this.run(task, onChange));
     if (classes !== latest) {
       latest = classes;
       onChange?.();
     }
-    const group = this.#group;
     if (group === undefined) return running.run(classes, task);
     return running.run(classes, () => group.around(task));
   }
 
   /** Returns what `encode` returns. It serializes the result of a task that {@linkcode run} has run. */
-  encoding<T>(encode: () => T): T { // hot: per task
-    return this.#classes === undefined ? encode() : running.run(this.#classes, encode);
+  encoding<T>(encode: () => T, program: Program = callingProgram()): T { // hot: per task
+    const loaded = this.#loaded.get(program);
+    return loaded === undefined ? encode() : running.run(loaded.classes, encode);
   }
 
   async #load(): Promise<void> {
@@ -70,10 +68,11 @@ export class ProgramClasses {
       throw new FunctionLoadError(`Cannot load a function: its field "classes" is damaged`);
     }
     const byName = new Map<string, ValueType>();
+    let group: Group | undefined;
     for (const [name, ...bodies] of rows) {
       const parts = await Promise.all(bodies.map((body) => this.#loadPart(body)));
       const [Class, encode, decode] = parts.map(({ fn }) => fn);
-      this.#group ??= parts[0]?.group;
+      group ??= parts[0]?.group;
       const codec: Codec | undefined = encode === undefined || decode === undefined
         ? undefined
         : { encode, decode };
@@ -81,8 +80,10 @@ export class ProgramClasses {
     }
     findTaskClassesBy(() => running.getStore());
     const byPrototype = new Map(byName.values().map((type) => [type.Class.prototype, type]));
-    this.#classes ??= { byName, byPrototype, field: this.#field };
-    this.#importers.add(callingProgram());
+    this.#loaded.getOrInsert(callingProgram(), {
+      classes: { byName, byPrototype, field: this.#field },
+      group,
+    });
   }
 }
 

@@ -15,6 +15,8 @@ import { isRequiredPath } from "../../../../runtime/modules/require_specifiers.t
 export interface VersionedFile {
   /** The versioned URL. */
   readonly name: string;
+  /** What the names of this version have in common for all programs. */
+  readonly version: string;
   /** Throws if the worker's file differs from the client's. */
   readonly check: () => void;
 }
@@ -74,7 +76,7 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
     file.check();
     const isAddon = path.endsWith(".node");
     const exports = isAddon ? asUsual() : loadVersion(path, file, parent);
-    if (isAddon || types.isModuleNamespaceObject(exports)) onlyVersions.set(url, file.name);
+    if (isAddon || types.isModuleNamespaceObject(exports)) onlyVersions.set(url, file.version);
     return exports;
   };
 }
@@ -121,8 +123,8 @@ function loadVersion(path: string, { name }: VersionedFile, parent: Parent): unk
   return module.exports;
 }
 
-function checkOnlyVersion(url: string, { name }: VersionedFile): void {
-  if ((onlyVersions.get(url) ?? name) === name) return;
+function checkOnlyVersion(url: string, { version }: VersionedFile): void {
+  if ((onlyVersions.get(url) ?? version) === version) return;
   throw new Error(
     `Cannot require "${url}": an earlier task required another version of it, and an ES module or a native ` +
       "addon is required only once; restart the worker, or use import for an ES module",

@@ -1,7 +1,7 @@
 /**
  * Gives each program that imports a module what the module has changed while it was evaluated: environment
- * variables and replaced globals. A thread evaluates a module only once, and can't be made to repeat that for
- * packages. So the changes are recorded for the module, and repeated for each program whose imports reach it.
+ * variables and replaced globals. A thread evaluates the modules of a package only once, for all its programs.
+ * So the changes are recorded for the module, and repeated for each program whose imports reach it.
  *
  * A variable that the module found unset keeps the value that a program has given it. A global that it
  * changes with `defineProperty` or `delete` instead of an assignment goes only to the programs that use
@@ -25,6 +25,7 @@ export interface ImportWatcher {
 }
 
 const { captureStackTrace } = Error; // tasks may replace it
+const FOLDER = new URL(".", import.meta.url).href;
 /** Number of stack frames in which to look for the body of a module. */
 const FRAMES_MAX = 100;
 
@@ -114,6 +115,13 @@ function evaluatingModule(): string | undefined {
   });
   const url = body && importedAs(body.getFileName() as string);
   return url !== undefined && callingProgram().modules.has(url) ? url : undefined;
+}
+
+/** Whether the code that has called the platform is the program's own, and not that of a package. */
+export function isCalledByProgram(): boolean {
+  const urls = callSites().map((frame) => frame.getScriptNameOrSourceURL() ?? "");
+  const caller = urls.find((url) => url !== "" && !/^(?:ext|node):/.test(url) && !url.startsWith(FOLDER));
+  return /^task:|[?&]version=/.test(caller ?? "");
 }
 
 function callSites(): NodeJS.CallSite[] {

@@ -5,9 +5,15 @@
 
 import { NO_PROGRAM, type ProgramId } from "../../../../protocol/messages/types/programs.ts";
 
+let count = 0;
+
 /** A program's state in this thread. */
 export class Program {
   readonly id: ProgramId;
+  /** Tells its instances of modules from those of the other programs in this thread. */
+  readonly number: number = count++;
+  /** The environment variables that its own process has, and that its code reads by name. */
+  readonly expected: Set<string> = new Set();
   /** The environment variables that it has written; undefined for one that it has deleted. */
   readonly variables: Map<string, string | undefined> = new Map();
   /** The properties of the platform that it has replaced. */

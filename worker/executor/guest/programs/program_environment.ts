@@ -6,7 +6,8 @@
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { parseEnv } from "node:util";
-import { noteEffect } from "./import_effects.ts";
+import { DistributedError } from "../../../../internal/errors.ts";
+import { isCalledByProgram, noteEffect } from "./import_effects.ts";
 import { callingProgram, type Program } from "./program.ts";
 
 type Overlay = Program["variables"];
@@ -35,9 +36,15 @@ export function separateEnvironments(): void {
       if (wasSet || variables.get(key) === undefined) variables.set(key, value);
     });
   };
+  const readExpected = (name: string) => {
+    const [value, { expected, variables }] = [read(name), callingProgram()];
+    const isMissing = value === undefined && expected.has(name) && !variables.has(nameOf(name));
+    if (isMissing && isCalledByProgram()) throw missingVariable(name);
+    return value;
+  };
   const env: Deno.Env = {
-    get: read,
-    has: (name) => read(name) !== undefined,
+    get: readExpected,
+    has: (name) => readExpected(name) !== undefined,
     set: (name, value) => write(name, String(value)),
     delete: (name) => write(name, undefined),
     toObject: () => overlaid(toObject(), own()),
@@ -45,10 +52,19 @@ export function separateEnvironments(): void {
   Object.assign(Deno.env, env);
   process.loadEnvFile = (path = ".env") => {
     for (const [name, value] of Object.entries(parseEnv(readFileSync(path, "utf8")))) {
-      if (!env.has(name)) write(name, value);
+      if (read(name) === undefined) write(name, value);
     }
   };
   passToChildren(own);
+}
+
+/** It is no `TypeError`, because `process.env` takes that for an invalid name, and returns undefined. */
+function missingVariable(name: string): Error {
+  return new DistributedError(
+    "MISSING_VARIABLE",
+    `The task reads the environment variable ${name}, which its program has and this worker lacks. Start the ` +
+      "worker with that variable, or read it in the program and pass its value as an argument",
+  );
 }
 
 function overlaid(variables: Record<string, string>, overlay: Overlay | undefined): Record<string, string> {
