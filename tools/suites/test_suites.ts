@@ -7,8 +7,8 @@ import { root } from "../common/package.ts";
 import { program } from "../common/subcommands.ts";
 
 /**
- * The suites that divide the `*_test.ts` modules between them. A module belongs to the suite that lists the
- * innermost folder around it, or else to `unit`. `deno task test` runs `unit`, and must finish in five
+ * The suites that divide the `*_test.ts` modules between them. A module belongs to the suite that lists it,
+ * or the innermost folder around it, or else to `unit`. `deno task test` runs `unit`, and must finish in five
  * minutes on two cores.
  */
 export const MODULE_SUITES = {
@@ -18,7 +18,17 @@ export const MODULE_SUITES = {
   },
   integration: {
     help: "Clusters, commands, failures, TLS, simulation, fuzzing, the manual, the tools",
-    folders: ["tests", "cli/commands", "deploy", "launcher", "bench", "tools"],
+    folders: [
+      "tests",
+      "tests/api/bag_steps_test.ts",
+      "tests/api/large_test.ts",
+      "cli/commands",
+      "deploy",
+      "launcher",
+      "worker/actors",
+      "bench",
+      "tools",
+    ],
   },
 } as const;
 
@@ -60,7 +70,7 @@ export const PROGRAM_FOLDERS = {
 
 /** Returns the suite of the `*_test.ts` module at `path`. */
 export function suiteOf(path: string): ModuleSuite {
-  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
+  for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1)) {
     for (const [suite, { folders }] of Object.entries(MODULE_SUITES)) {
       if (folders.some((folder) => folder === path.slice(0, end))) return suite as ModuleSuite;
     }

@@ -20,13 +20,14 @@ Deno.test("suiteOf chooses the suite by the innermost listed folder", () => {
   assertEquals(suiteOf("tests/a_test.ts"), "integration");
   assertEquals(suiteOf("tests/new/deep/a_test.ts"), "integration");
   assertEquals(suiteOf("tests/api/types/a_test.ts"), "unit");
+  assertEquals(suiteOf("tests/api/large_test.ts"), "integration");
   assertEquals(suiteOf("tests/api_more/a_test.ts"), "integration");
 });
 
 Deno.test("Every folder that a suite lists has tests of that suite", () => {
   for (const [suite, { folders }] of Object.entries(MODULE_SUITES)) {
     for (const folder of folders) {
-      assert(modules.some((path) => path.startsWith(`${folder}/`) && suiteOf(path) === suite), folder);
+      assert(modules.some((path) => `${path}/`.startsWith(`${folder}/`) && suiteOf(path) === suite), folder);
     }
   }
 });
