@@ -226,3 +226,15 @@ Deno.test("A function that names a global which the program has replaced is refu
   }
   assertEquals(await client.submit(encode).result(), "YQ==");
 });
+
+Deno.test("The scheduler holds less than 5 MiB for 40 closures that share a constant of 1 MiB", async () => {
+  const config = { "distributed.scheduler.task-memory": "5MiB" };
+  await using cluster = await startCluster({ nWorkers: 1, scheduler: { config } });
+  const table = new Float64Array(131_072).map((_, i) => i);
+  const indexes = Array.from({ length: 40 }, (_, i) => i);
+  const futures = [];
+  for (const i of indexes) {
+    futures.push(cluster.client.submit(() => table[i]));
+    assertEquals(await futures[i]?.result(), i); // the limit is checked when a graph arrives
+  }
+});

@@ -36,15 +36,14 @@ Deno.test("Instances of plain classes are sent without registerClass", async (t)
   );
 
   await t.step("as outer variables, scattered values, rows and arguments of run", async () => {
-    const [A, B, C, D] = [1, 2, 3, 4].map((factor) =>
-      class Scaler {
+    const scalerOf = (factor: number) =>
+      new (class Scaler {
         by = 2;
         times(x: number) {
           return factor * this.by * x;
         }
-      }
-    );
-    const [a, b, c, d] = [new A!(), new B!(), new C!(), new D!()];
+      })();
+    const [a, b, c, d] = [scalerOf(1), scalerOf(2), scalerOf(3), scalerOf(4)];
     const once = (one: typeof a) => one.times(1);
     assertEquals(await client.submit(() => a.times(5)).result(), a.times(5));
     assertEquals(await client.submit(once, await client.scatter(b)).result(), once(b));

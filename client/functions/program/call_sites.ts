@@ -313,7 +313,7 @@ export interface Occurrence {
 /** Yields each occurrence of a function's source in `files`, and in the local modules that they import. */
 export function* occurrencesOf(text: string, files: readonly string[]): Generator<Occurrence> {
   const words = wordsOf(text);
-  for (const [url, source] of localTexts(files, resolveOrSkip).take(FILES_MAX)) {
+  for (const [url, source] of localTexts(files, resolveOrSkip, (url) => !isOwnFile(url)).take(FILES_MAX)) {
     yield* findIn(url, source, text, words);
   }
 }
