@@ -7,6 +7,10 @@ import type { Config } from "../runtime/config/config.ts";
 import { coreCount } from "../runtime/processes/cgroup_limits.ts";
 import { launchOf, mayStartAhead, WaitingProcess } from "../worker/nanny/launch.ts";
 import { startNanny } from "../worker/nanny/nanny.ts";
+import { mayStartThreads } from "../worker/nanny/options.ts";
+import { threadHeapOf } from "../worker/driver/options.ts";
+import { startThreadsAhead } from "../worker/executor/threads/launch.ts";
+import { defaultHeapLimit } from "../runtime/memory/policy.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Security } from "../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_messages.ts";
@@ -41,13 +45,18 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterL
   processLimitsOf(requested.executor, config); // Validate now, not only when `adapt` starts a worker.
   await using unused = new AsyncDisposableStack();
   const waiting = processes ? await startAhead(requested, quiet, nWorkers, unused) : undefined;
-  const [security] = await Promise.all([
+  // Other threads generate the first key (40 ms) and load the code for tasks while this one loads the roles.
+  const loading = Promise.all([
     requested.security ?? (protocol === "tls" ? Security.temporary() : undefined),
-    import("../scheduler/scheduler_server.ts"), // load while another thread generates the first key (40 ms)
+    import("../scheduler/scheduler_server.ts"),
   ]);
+  await using owned = new AsyncDisposableStack();
+  if (!processes && nWorkers > 0) owned.use(startFirstThread(requested));
+  const [security] = await loading;
   const plan = { ...requested, security };
   // The scheduler's HTTP port, which also has the metrics, is of no use with temporary certificates.
   const hasHttpPort = plan.dashboard && security === requested.security;
+  owned.use(quietness(silence, config));
   return await ClusterLifecycle.start({
     name: "LocalCluster",
     servesDashboard: plan.dashboard && protocol === "tls",
@@ -66,7 +75,7 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterL
     maximum: Math.max(Math.floor(cores / nthreads), 1),
     security,
     config,
-    owned: quietness(silence, config),
+    owned: owned.move(),
   }, options);
 }
 
@@ -85,6 +94,12 @@ function schedulerConfig(config: Config, processes: boolean): Config {
   // Ignore a contact address in this machine's configuration files: it belongs to another cluster.
   const own = config.without("distributed.scheduler.contact-address");
   return own.with(Object.fromEntries(missing), "LocalCluster");
+}
+
+/** Pre-starts a thread for the worker that gets the first task. Disposing ends it if none has claimed it. */
+function startFirstThread({ executor, config }: LocalPlan): AsyncDisposable {
+  const count = mayStartThreads(executor, config) ? 1 : 0;
+  return startThreadsAhead(count, threadHeapOf({}, config) ?? defaultHeapLimit());
 }
 
 /** Returns a function that starts workers in this process, each with its own threads. */

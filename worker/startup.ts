@@ -165,6 +165,8 @@ async function start(
     await startThreads({
       nthreads,
       tasksPerThread: settings.tasksPerThread,
+      // Each start of a thread blocks the program for 40 ms, and a small job needs few of its workers.
+      isLazy: options.localCluster === "threads",
       disk: memory?.disk && { ...memory.disk, adoptsFiles: true },
       onOutcomes: (batch) => self.shell?.onOutcomes(batch),
       onSecede: (key, seconds) => self.shell?.onSecede(key, seconds),

@@ -124,7 +124,8 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions, JoinOptions 
   tasksPerThread?: number;
   /**
    * Set by `LocalCluster`: whether the worker runs in the program's own process or in a child process. It
-   * only selects the advice in errors about missing permissions.
+   * selects the advice in errors about missing permissions. In the program's process, the worker also starts
+   * threads only when it has a task.
    *
    * @internal
    */

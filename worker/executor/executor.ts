@@ -319,6 +319,8 @@ export interface ExecutorOptions {
   readonly nthreads: number;
   /** Maximum number of asynchronous tasks that run concurrently in a thread. Default: 1. */
   readonly tasksPerThread?: number;
+  /** Whether threads start only when a task needs them. Processes always start at once. Default: false. */
+  readonly isLazy?: boolean;
   /** Where the worker runs, if it belongs to a program's local cluster. */
   readonly localCluster?: "threads" | "processes" | undefined;
   /** Address of the worker, for `currentTask().worker`. Default: none. */

@@ -10,7 +10,6 @@ import type { PendingWorkChanged } from "../../../protocol/messages/types/pendin
 import type { ConsoleReport } from "../output_limit.ts";
 import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";
-import type { TaskSettings } from "../task_settings.ts";
 
 /** Minimum bytes of a proxied connection's chunk that is transferred, not copied, to the other thread. */
 const MOVED_BYTES_MIN = 4096;
@@ -165,8 +164,11 @@ export interface ThreadData {
   ledger?: LedgerMemory;
   /** Main module of the process. */
   program?: string;
-  /** Settings for running tasks. A pre-started thread gets them in its first message instead. */
-  settings?: TaskSettings;
+  /**
+   * The port on which the thread gets its settings: a pre-started thread has to wait for them. Deno would
+   * delay a message to `parentPort` by up to a second while the process has an inspector session.
+   */
+  settings?: MessagePort;
 }
 
 /** Calls `listener` with each message. `onmessage` has a third less latency than Node's `"message"` event. */

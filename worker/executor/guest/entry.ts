@@ -10,7 +10,7 @@
 import process from "node:process";
 import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
-import { parentPort, workerData } from "node:worker_threads";
+import { workerData } from "node:worker_threads";
 import { Ledger } from "../../../runtime/memory/ledger.ts";
 import { hideWorkerGlobals } from "./program_globals.ts";
 import { startTaskLoop } from "./setup.ts";
@@ -32,8 +32,8 @@ const ledger = new Ledger(data?.ledger);
 if (!data || port === undefined || memory === undefined || mailboxes === undefined) {
   throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
-const settings = data.settings ??
-  await new Promise<TaskSettings>((resolve) => parentPort?.once("message", resolve));
+const settings = await new Promise<TaskSettings>((resolve) => data.settings?.once("message", resolve));
+data.settings?.close();
 noteProgram(data.program ?? "");
 delete data.program;
 delete data.port;

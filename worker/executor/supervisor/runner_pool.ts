@@ -17,11 +17,6 @@ import { SpareRunners } from "./spare_runners.ts";
 const SPARE_MS = { thread: 1000, process: 30_000 } as const;
 /** Milliseconds after which an idle thread that was asked to exit counts as unresponsive. */
 const CLOSE_MS = 5000;
-/**
- * Milliseconds after which spent runners are replaced, unless a task needs them sooner. A local cluster
- * closes just after its program has left, and should not wait for threads to start.
- */
-const REPLACE_MS = 100;
 /** Maximum number of finishing runners per thread of the worker. Each holds 10 to 50 MB. */
 const FINISHING_MAX = 8;
 /** Number of consecutive start-up failures after which a runner is not replaced. */
@@ -39,6 +34,8 @@ export interface PoolOptions extends RunnerLimits {
   readonly slots: number;
   /** The worker's memory limit in bytes, which bounds the spare processes; 0 for none. */
   readonly memoryBytes: number;
+  /** Whether the first runners, and the successors of spent ones, start only for a task. Default: false. */
+  readonly isLazy?: boolean;
 }
 
 /** The runners of one executor. Times are in milliseconds. */
@@ -47,14 +44,12 @@ export class RunnerPool {
   readonly members: Runner[] = [];
   /** All runners that have not exited. */
   readonly all = new Set<Runner>();
-  /** When the spent members are replaced. */
-  replaceAt = Infinity;
   readonly #options: PoolOptions;
   readonly #emit: (instruction: Instruction) => void;
   readonly #spares: SpareRunners<Runner>;
   /** Number of consecutive start-up failures, by sandbox. */
   readonly #startFailures = new Map<Sandbox | undefined, number>();
-  /** When runners that could not start may be tried again; Infinity if none is missing. */
+  /** From when a queued task starts the missing runners; Infinity if none is missing. */
   #restartAt = Infinity;
   /** The next warning is logged when there are this many retired processes per thread. */
   #manyRetired = 8;
@@ -77,6 +72,12 @@ export class RunnerPool {
     return { nthreads: Math.max(this.#options.nthreads - lostCount, 1), lost, lostCount };
   }
 
+  /** Starts the first runners, unless the pool is lazy. */
+  open(now: number): void {
+    if (this.#options.isLazy === true) this.#emit({ op: "started" });
+    else this.fill(now);
+  }
+
   /** Starts runners until the pool has its capacity. */
   fill(now: number): void {
     this.#restartAt = Infinity;
@@ -87,8 +88,9 @@ export class RunnerPool {
   }
 
   /**
-   * Tries again to start the runners that could not start, in case the cause has been fixed. It waits while
-   * all others are still starting: if failures are slow, one would always be left, and no task would fail.
+   * Starts the missing runners for queued tasks: those of a lazy pool, and those that could not start, in
+   * case the cause has been fixed. It waits while all others are still starting: if failures are slow, one
+   * would always be left, and no task would fail.
    */
   restartIfDue(now: number): void { // hot: per batch
     if (now < this.#restartAt && this.members.length > 0) return;
@@ -153,19 +155,21 @@ export class RunnerPool {
     return isSpent && isReady && phase === "active" && load < this.#options.tasksPerThread;
   }
 
-  /** Sets `replaceAt` if a spent member could start a task. */
-  scheduleReplacement(now: number): void { // hot: per batch
-    for (let i = 0; i < this.members.length && this.replaceAt === Infinity; i++) {
-      if (this.#isDue(this.members[i] as Runner)) this.replaceAt = now + REPLACE_MS;
+  /** Retires the spent members that could start a task. Returns whether there were any. */
+  retireSpent(now: number): boolean { // hot: per batch
+    const { members } = this;
+    let hasRetired = false;
+    for (let i = 0; i < members.length; i++) {
+      const runner = members[i] as Runner;
+      if (!this.#isDue(runner)) continue;
+      hasRetired = true;
+      if (this.#options.isLazy === true) {
+        members.splice(i--, 1);
+        this.#restartAt = now;
+        this.#retire(runner, now);
+      } else this.exchange(runner, runner.sandbox, now);
     }
-  }
-
-  /** Replaces the spent members that could start a task. Returns whether there were any. */
-  replaceSpent(now: number): boolean {
-    this.replaceAt = Infinity;
-    const due = this.members.filter((one) => this.#isDue(one));
-    for (const runner of due) this.exchange(runner, runner.sandbox, now);
-    return due.length > 0;
+    return hasRetired;
   }
 
   /** Replaces the members that keep `count` tasks of `sandbox` waiting. Returns whether there were any. */
@@ -174,7 +178,9 @@ export class RunnerPool {
     const unsuited = this.members.filter((one) => one.isResting && !this.#suits(one, sandbox))
       .slice(0, Math.max(count - starting, 0));
     for (const runner of unsuited) this.exchange(runner, sandbox, now);
-    return this.replaceSpent(now) || unsuited.length > 0;
+    const spent = this.members.filter((one) => this.#isDue(one));
+    for (const runner of spent) this.exchange(runner, runner.sandbox, now);
+    return unsuited.length + spent.length > 0;
   }
 
   /** Retires an active runner. A retired or spare runner for `sandbox` takes its place, or else a new one. */
@@ -187,6 +193,10 @@ export class RunnerPool {
     this.#spares.delete(successor);
     successor.phase = "active";
     this.members[this.members.indexOf(runner)] = successor;
+    this.#retire(runner, now);
+  }
+
+  #retire(runner: Runner, now: number): void {
     runner.phase = "retired";
     this.releaseIfDone(runner, now);
     if (this.#options.kind === "process") this.#warnIfManyRetired();

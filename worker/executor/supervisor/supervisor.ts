@@ -53,7 +53,7 @@ export class Supervisor {
 
   /** When the event `deadline` is due; Infinity for never. */
   get deadline(): number { // hot: per batch
-    let earliest = this.#pool.replaceAt;
+    let earliest = Infinity;
     for (const { deadline } of this.#pool.all) if (deadline < earliest) earliest = deadline;
     return earliest;
   }
@@ -78,7 +78,7 @@ export class Supervisor {
     this.#now = now;
     this.#instructions = [];
     this.#take(event);
-    this.#pool.scheduleReplacement(now);
+    if (this.#pool.retireSpent(now)) this.#dispatch();
     return this.#instructions;
   }
 
@@ -107,7 +107,7 @@ export class Supervisor {
       case "deadline":
         return this.#onDeadline();
       case "start":
-        return this.#pool.fill(this.#now);
+        return this.#pool.open(this.#now);
       case "close":
         for (const runner of this.#pool.all) this.#pool.forget(runner);
         this.#queues.clear();
@@ -353,7 +353,6 @@ export class Supervisor {
   }
 
   #onDeadline(): void {
-    if (this.#pool.replaceAt <= this.#now) this.#pool.replaceSpent(this.#now);
     this.#dispatch();
     for (const runner of [...this.#pool.all]) {
       if (runner.deadline > this.#now) continue;

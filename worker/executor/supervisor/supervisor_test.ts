@@ -291,17 +291,36 @@ scenario("process", "fails only the tasks of a sandbox that can't start", `
 
 // Orderly replacement
 
-scenario("thread", "replaces a spent thread soon, or when a task needs it", `
+scenario("thread", "replaces a spent thread when it is free", `
   submit a -> run r1 a
   r1 spent
-  wait 100
-  r1 finishes a -> a: success
-  wait 100 -> start r2, close r1
+  r1 finishes a -> a: success, start r2, close r1
   r1 exits
   r2 ready
-  r2 spent
-  submit b -> start r3, close r2, run r3 b
+  r2 spent -> start r3, close r2
+  submit b -> run r3 b
 `);
+
+scenario("thread", "that is lazy starts its threads, and replaces a spent one, only for a task", `
+  submit b a -> start r1, start r2, run r1 a, run r2 b
+  r1 ready
+  r2 ready
+  r1 finishes a -> a: success
+  r1 spent -> close r1
+  r2 spent
+  submit c -> start r3, run r3 c
+  submit d -> run r3 d
+  r2 finishes b -> b: success, close r2
+  r3 ready
+  submit e -> start r4, run r4 e
+`, { nthreads: 2, isLazy: true });
+
+scenario("thread", "that is lazy fails its first task if no thread can start", `
+  submit a -> start r1, run r1 a
+  r1 exits -> start r2, run r2 a
+  r2 exits -> start r3, run r3 a
+  r3 exits -> start-failed r3, a: crash, no runner is left
+`, { isLazy: true });
 
 scenario("thread", "lets a replaced thread finish its seceded task, and its clients close", `
   submit a -> run r1 a

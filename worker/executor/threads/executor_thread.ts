@@ -192,7 +192,9 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
 
   async shutDown(): Promise<void> {
     this.#withdrawAll();
-    if (this.runner.abandonment !== undefined) return await this.#detach();
+    const { abandonment, isReady, taskCount } = this.runner;
+    // A thread that is still loading would read the request only when it has finished.
+    if (abandonment !== undefined || (!isReady && taskCount === 0)) return await this.#detach();
     this.close();
     const { closeGraceMs } = this.#options;
     const { promise: grace, resolve } = Promise.withResolvers<"stuck">();

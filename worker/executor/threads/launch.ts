@@ -1,5 +1,5 @@
 /**
- * Starts executor threads. A process that runs a single worker can pre-start them, so that they load their
+ * Starts executor threads. A worker's process or a local cluster can pre-start them, so that they load their
  * modules while the worker connects to its scheduler. They get their settings, which include the worker's
  * address, when an executor claims them.
  */
@@ -24,6 +24,8 @@ export interface LaunchedThread {
   readonly worker: Worker;
   /** The main thread's port to the thread. */
   readonly port: MessagePort;
+  /** The port on which the thread waits for its settings. */
+  readonly settings: MessagePort;
   /** Shared memory of the thread's `ThreadChannel`. */
   readonly mailboxes: SharedArrayBuffer;
   /** The thread's shared task table. */
@@ -39,12 +41,10 @@ const waiting = new Set<LaunchedThread>();
 
 /** Returns a thread that runs tasks with these settings: a matching pre-started thread, or else a new one. */
 export function launchThread(entry: string, heapMib: number, settings: TaskSettings): LaunchedThread {
-  const [thread] = waiting;
-  if (thread === undefined || entry !== ENTRY || thread.heapMib !== heapMib) {
-    return start(entry, heapMib, settings);
-  }
+  const [first] = waiting;
+  const thread = entry === ENTRY && first?.heapMib === heapMib ? first : start(entry, heapMib);
   waiting.delete(thread);
-  thread.worker.postMessage(settings);
+  thread.settings.postMessage(settings);
   return thread;
 }
 
@@ -52,7 +52,7 @@ export function launchThread(entry: string, heapMib: number, settings: TaskSetti
 export function startThreadsAhead(count: number, heapBytes: number): AsyncDisposable {
   const possible = mayLoadPackage() ? count : 0; // otherwise the worker reports the missing permission
   for (let i = 0; i < possible; i++) {
-    const thread = start(ENTRY, heapMibOf({ heapBytes }), undefined);
+    const thread = start(ENTRY, heapMibOf({ heapBytes }));
     waiting.add(thread);
     // Drop a thread that fails to load. The thread started in its place will report the error.
     const forget = () => waiting.delete(thread) && thread.port.close();
@@ -68,9 +68,10 @@ async function endWaiting(): Promise<void> {
   await Promise.all(unused.map(({ worker }) => worker.terminate()));
 }
 
-function start(entry: string, heapMib: number, settings: TaskSettings | undefined): LaunchedThread {
+function start(entry: string, heapMib: number): LaunchedThread {
   const startedAt = performance.now();
   const { port1, port2 } = new MessageChannel();
+  const settings = new MessageChannel();
   const slots = new Slots();
   const mailboxes = new SharedArrayBuffer(CHANNEL_BYTES);
   const ledger = processLedger.forThread();
@@ -80,16 +81,19 @@ function start(entry: string, heapMib: number, settings: TaskSettings | undefine
     mailboxes,
     ledger,
     program: runtime.mainModule,
-    ...settings !== undefined && { settings },
+    settings: settings.port2,
   };
   const worker = new Worker(threadUrl(entry), {
     workerData,
-    transferList: [port2],
+    transferList: [port2, settings.port2],
     env: SHARE_ENV, // copying the environment would make Deno prompt for permission
     resourceLimits: { maxOldGenerationSizeMb: heapMib, maxYoungGenerationSizeMb: youngMibOf(heapMib) },
   });
-  worker.on("exit", () => processLedger.settle(ledger));
-  return { worker, port: port1, mailboxes, slots, heapMib, startedAt };
+  worker.on("exit", () => {
+    settings.port1.close();
+    processLedger.settle(ledger);
+  });
+  return { worker, port: port1, settings: settings.port1, mailboxes, slots, heapMib, startedAt };
 }
 
 /** V8's default of 96 MiB suits a large heap, but beside a small one it would be a third of all garbage. */

@@ -37,7 +37,7 @@ export class ThreadExecutor extends SupervisedExecutor<ExecutorThread> {
   readonly #stacks: StackHistory | undefined;
 
   private constructor(options: ThreadExecutorOptions) {
-    super(options, { kind: "thread" });
+    super(options, { kind: "thread", isLazy: options.isLazy ?? false });
     this.runsSeries = options.keepsState ?? false;
     this.#stacks = options.sampling === undefined ? undefined : new StackHistory();
     this.#options = {
@@ -51,7 +51,7 @@ export class ThreadExecutor extends SupervisedExecutor<ExecutorThread> {
   }
 
   /**
-   * Starts the threads and waits until all of them run.
+   * Starts the threads and waits until all of them run. A lazy executor starts none yet.
    *
    * @throws {RangeError} If `nthreads` is not a positive integer.
    * @throws {ThreadEndedError} If a thread can't start.
