@@ -4,8 +4,8 @@
  * Micro-benchmarks are matched by group and name. Rows that look slower are measured for as many rounds
  * again, and judged by all rounds.
  *
- * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT] [--json
- * FILE]`, in a git checkout. `NOW` defaults to the working tree. Exits with 1 if a median is slower.
+ * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|starts|clusters|micro] [--only TEXT]
+ * [--json FILE]`, in a git checkout. `NOW` defaults to the working tree. Exits with 1 if a median is slower.
  */
 
 import { choiceFrom, UsageError, wholeNumber } from "../cli/flags/flags.ts";
@@ -14,7 +14,7 @@ import { printLine } from "../tools/common/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, today } from "./report.ts";
 import { copyRevision, prepare, type Revision } from "./revisions.ts";
-import { clusterSubject, everydaySubject, microSubjects, type Subject } from "./revision_benchmarks.ts";
+import { clusterSubject, microSubjects, programSubject, type Subject } from "./revision_benchmarks.ts";
 import { isSlower, Rounds, type Row, type Side, verdictTable } from "./regression.ts";
 
 /** A row whose interquartile range exceeds this fraction is reported as noisy. */
@@ -88,7 +88,7 @@ function show(facts: string, { rows, onlyBefore, onlyNow }: Result): void {
 
 const { text, positional } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Rounds [5]" },
-  part: { type: "string", value: "everyday|clusters|micro", help: "Only this part" },
+  part: { type: "string", value: "everyday|starts|clusters|micro", help: "Only this part" },
   only: {
     type: "string",
     value: "TEXT",
@@ -99,7 +99,7 @@ const { text, positional } = toolFlags(Deno.args, {
 const count = wholeNumber("rounds", text["rounds"] ?? "5", 3, 100);
 const part = text["part"] === undefined
   ? undefined
-  : choiceFrom("part", text["part"], ["everyday", "clusters", "micro"]);
+  : choiceFrom("part", text["part"], ["everyday", "starts", "clusters", "micro"]);
 const [beforeName, nowName] = positional;
 if (beforeName === undefined || positional.length > 2) {
   throw new UsageError("deno task bench compare BEFORE [NOW]: one or two revisions, as git names them");
@@ -117,7 +117,8 @@ const copy = async (side: Side, name: string | undefined): Promise<Revision> => 
 const revisions = { before: await copy("before", beforeName), now: await copy("now", nowName) };
 const certificates = stack.use(await makeCertificates());
 const parts = {
-  everyday: [everydaySubject(revisions)],
+  everyday: [programSubject(revisions, "everyday workloads", "bench/everyday.ts")],
+  starts: [programSubject(revisions, "starts", "bench/starts.ts")],
   clusters: [clusterSubject(revisions, "tls", certificates), clusterSubject(revisions, "tcp", certificates)],
   micro: microSubjects(revisions),
 };

@@ -120,14 +120,14 @@ function summary(name: string, seconds: readonly number[], p99: boolean): Sample
   return [sample("median", 0.5), ...p99 ? [sample("p99", 0.99)] : []];
 }
 
-/** Returns a benchmark that runs `everyday.ts` on a new cluster of each revision. */
-export function everydaySubject(revisions: Revisions): Subject {
+/** Returns a benchmark that runs a program in each revision. The program prints seconds by workload. */
+export function programSubject(revisions: Revisions, title: string, program: string): Subject {
   return {
-    title: "everyday workloads",
+    title,
     measure: async (order) => {
       const measured: Measured[] = [];
       for (const side of order) {
-        const command = [Deno.execPath(), "run", "-A", "bench/everyday.ts"] as const;
+        const command = [Deno.execPath(), "run", "-A", program] as const;
         const output = succeeded(
           await run(command, { cwd: revisions[side].root, quiet: true }),
           command.join(" "),

@@ -6,7 +6,7 @@ import { type Ran, run } from "../tools/common/run.ts";
  * The benchmark programs that are copied into each revision, so that both run the same code. They use only
  * the public API.
  */
-const DRIVERS = ["everyday.ts", "workload_client.ts", "workloads.ts"] as const;
+const DRIVERS = ["everyday.ts", "starts.ts", "workload_client.ts", "workloads.ts"] as const;
 
 /** A copy of a revision. */
 export interface Revision {
@@ -58,6 +58,7 @@ export async function prepare({ root, benchmarks }: Revision): Promise<void> {
     "scheduler.ts",
     "worker.ts",
     "bench/everyday.ts",
+    "bench/starts.ts",
     "bench/workload_client.ts",
     ...benchmarks,
   ];
