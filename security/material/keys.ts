@@ -5,6 +5,7 @@ import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from 
 import type { Certificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
 import { pem, type PemBlock } from "../x509/pem.ts";
+import { VerificationCache } from "../x509/verification_cache.ts";
 import { SecurityError } from "./errors.ts";
 import { blockError, type Source } from "./pem.ts";
 
@@ -92,11 +93,18 @@ export function keyProblem(certificate: Certificate): string | undefined {
     : `an RSA key of ${bits} bits; ${USABLE}`;
 }
 
+/** All workers of a local cluster load the same pair, and each test takes 3 ms. */
+const matchingPairs = new VerificationCache();
+
 /**
  * Whether `key` is the private key of `certificate`, tested by signing and verifying. Comparing public keys
  * is not enough, because the public key stored in a key file may belong to another private key.
  */
 export function keyBelongsTo(key: string, certificate: Certificate): boolean {
+  return matchingPairs.passes([Buffer.from(key), certificate.raw], () => signsFor(key, certificate));
+}
+
+function signsFor(key: string, certificate: Certificate): boolean {
   const { publicKey } = new X509Certificate(certificate.raw);
   const digest = publicKey.asymmetricKeyType === "ed25519" ? null : "sha512"; // P-521 requires SHA-512
   const probe = crypto.getRandomValues(new Uint8Array(32));
