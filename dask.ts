@@ -17,18 +17,6 @@
  */
 
 import { runDask } from "./cli/dask.ts";
-
-// Tasks load collections, the client and any entry point that a function uses by URL, which `deno cache` and
-// `deno install` don't see. These imports make them fetch the whole package, and cost nothing at run time.
-import type {} from "./bag.ts";
-import type {} from "./client.ts";
-import type {} from "./mod.ts";
-import type {} from "./scheduler.ts";
-import type {} from "./security/mod.ts";
-import type {} from "./security_create.ts";
-import type {} from "./table.ts";
-import type {} from "./task.ts";
-import type {} from "./testing.ts";
-import type {} from "./worker.ts";
+import type {} from "./worker.ts"; // for `deno install`, which then fetches all that tasks may load
 
 if (import.meta.main) await runDask();

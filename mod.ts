@@ -14,7 +14,16 @@
  * @module
  */
 
-import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
+// Tasks load collections, the client and any entry point that a function uses by URL, which `deno cache` and
+// `deno install` don't see. These imports make them fetch all that, and cost nothing at run time.
+import type {} from "./bag.ts";
+import type {} from "./client.ts";
+import type {} from "./scheduler.ts";
+import type {} from "./security/mod.ts";
+import type {} from "./security_create.ts";
+import type {} from "./table.ts";
+import type {} from "./task.ts";
+import type {} from "./testing.ts";
 
 export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";

@@ -11,7 +11,7 @@
 
 import { runRole } from "./cli/program/run_as_process.ts";
 import { startWorkers } from "./cli/worker.ts";
-import type {} from "./dask.ts"; // for `deno cache`, which then fetches all that tasks may load
+import type {} from "./mod.ts"; // for `deno cache`, which then fetches all that tasks may load
 
 export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";

@@ -21,12 +21,13 @@ async function graphOf(entry: string): Promise<readonly Module[]> {
   return (JSON.parse(stdout) as { modules: readonly Module[] }).modules;
 }
 
-/** Returns the modules that `entry` leads to without `import()`; those of this package by their paths. */
-async function loadedBy(entry: string): Promise<string[]> {
+/** Returns the modules that `entry` and those that it has `imported` load; this package's by their paths. */
+async function loadedBy(entry: string, ...imported: string[]): Promise<string[]> {
   const modules = await graphOf(entry);
   const imports = new Map(modules.map(({ specifier, dependencies = [] }) => [specifier, dependencies]));
-  const found = new Set([ROOT + entry]);
+  const found = new Set([entry, ...imported].map((path) => ROOT + path));
   for (const module of found) {
+    assert(!module.startsWith(ROOT) || imports.has(module), `${entry} does not lead to ${module}`);
     for (const { code, isDynamic } of imports.get(module) ?? []) {
       if (code !== undefined && isDynamic !== true) found.add(code.specifier);
     }
@@ -68,6 +69,21 @@ const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: st
     "worker/state/",
     "worker/executor/guest/functions/",
     "worker/nanny/nanny_shell.ts",
+    "collections/",
+    "storage/",
+    "cli/",
+  ],
+  "worker/executor/guest/entry.ts": [
+    "worker/executor/guest/task_loop.ts",
+    "npm:",
+    "node:tls",
+    "comm/",
+    "security/",
+    "client/",
+    "collections/",
+    "analysis/",
+    "runtime/cache/",
+    "runtime/config/load.ts",
   ],
 };
 
@@ -79,10 +95,72 @@ for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {
   });
 }
 
-for (const entry of ["dask.ts", "worker.ts", "mod.ts"]) {
-  Deno.test(`${entry} makes Deno fetch the whole package, since tasks may load any part of it`, async () => {
+/** What a client without an address imports to start its cluster. */
+const LOCAL_CLUSTER = [
+  "launcher/local.ts",
+  "scheduler/scheduler_server.ts",
+  "worker/reconnecting_worker.ts",
+  "worker/executor/threads/thread_executor.ts",
+];
+
+Deno.test("a local cluster loads no web pages, journal file, processes, jobs or joining of workers", async () => {
+  const unneeded = [
+    "scheduler/http/page/",
+    "comm/http/listener.ts",
+    "node:sqlite",
+    "worker/executor/guest/",
+    "worker/executor/processes/process_executor.ts",
+    "worker/nanny/nanny_shell.ts",
+    "worker/jobs/job_process.ts",
+    "worker/join/membership.ts",
+  ];
+  const loaded = await loadedBy("mod.ts", ...LOCAL_CLUSTER);
+  assertEquals(loaded.filter((module) => unneeded.some((start) => module.startsWith(start))), []);
+});
+
+/** The most modules that each start may load. Before you raise a limit, try to import something on demand. */
+const BUDGETS: readonly (readonly [what: string, most: number, entry: string, ...imported: string[]])[] = [
+  ["a client", 650, "mod.ts"],
+  ["a program with a local cluster", 1075, "mod.ts", ...LOCAL_CLUSTER],
+  ["a thread for tasks or an actor", 250, "worker/executor/guest/entry.ts"],
+];
+
+for (const [what, most, entry, ...imported] of BUDGETS) {
+  Deno.test(`${what} loads at most ${most} modules`, async () => {
+    const { length } = await loadedBy(entry, ...imported);
+    assert(length <= most, `It loads ${length}`);
+  });
+}
+
+Deno.test("Client.connect starts no thread for a worker that gets no task", async () => {
+  // Threads are numbered in the order of their starts. The client may start one for its heartbeats.
+  const program = `
+    import { Worker } from "node:worker_threads";
+    import { Client } from "${ROOT}mod.ts";
+    const client = await Client.connect(undefined, { nWorkers: 6 });
+    const result = await client.submit((x) => x + 1, 41).result();
+    await client.close();
+    const next = new Worker("", { eval: true });
+    console.log(JSON.stringify({ result, threads: next.threadId - 1 }));
+    await next.terminate();`;
+  const { stdout, stderr } = await runToEnd({ command: [Deno.execPath(), "eval", "--no-lock", program] });
+  assert(stdout !== "", stderr);
+  const { result, threads } = JSON.parse(stdout);
+  assertEquals(result, 42);
+  assert(threads <= 3, `It started ${threads} threads`);
+});
+
+/** By entry: the published modules that `deno cache` need not fetch, because only a command loads them. */
+const NOT_FETCHED: Readonly<Record<string, RegExp | undefined>> = {
+  "dask.ts": undefined,
+  "worker.ts": /^(?:dask\.ts|cli\/|scheduler\/journal_summary|collections\/table\/text_rows)/,
+  "mod.ts": /^(?:dask\.ts|worker\.ts|cli\/|scheduler\/journal_summary|collections\/table\/text_rows)/,
+};
+
+for (const [entry, ofCommands] of Object.entries(NOT_FETCHED)) {
+  Deno.test(`${entry} makes Deno fetch all that tasks may load`, async () => {
     const fetched = new Set((await graphOf(entry)).map(({ specifier }) => specifier.replace(ROOT, "")));
-    const published = await publishedFiles(await readManifest());
-    assertEquals(published.filter((path) => path.endsWith(".ts") && !fetched.has(path)), []);
+    const needed = (await publishedFiles(await readManifest())).filter((path) => !ofCommands?.test(path));
+    assertEquals(needed.filter((path) => path.endsWith(".ts") && !fetched.has(path)), []);
   });
 }

@@ -61,7 +61,9 @@ export async function importCollectionFunction(body: Readonly<Record<string, unk
  */
 export async function importOwnExport(body: Readonly<Record<string, unknown>>): Promise<Imported> {
   const [entry, name] = [String(body["entry"]), String(body["export"])];
-  const exports = /^\w+$/.test(entry) ? await importModule(packageModule(`${entry}.ts`)) : {};
+  // `mod.ts` has the exports of `worker.ts` too, which a program that embeds a worker has not cached.
+  const path = `${entry === "worker" ? "mod" : entry}.ts`;
+  const exports = /^\w+$/.test(entry) ? await importModule(packageModule(path)) : {};
   const found = name === "*" ? exports : exports[name];
   if (found !== undefined) return { fn: found as Imported["fn"] };
   throw new FunctionLoadError(`Cannot load "${name}": @dask/distributed ${VERSION} has no such export`);
