@@ -17,7 +17,7 @@ function compute(count: number): number {
   return sum;
 }
 
-/** The programs that are timed from the start of their process to its exit. Each returns whether it is right. */
+/** Programs that are timed from the start of their process to its exit. Each checks its result. */
 const PROGRAMS: Readonly<Record<string, () => Promise<boolean>>> = {
   async "a program with one task"() {
     await using client = await Client.connect();
