@@ -15,8 +15,8 @@ const promised = variantsBy((read_only: true) => ({ read_only }));
  * table.
  *
  * Normally each task gets its own copy of such a value, unless its function is on the allow-list of plain
- * reads (`docs/reference/tuning.md`), which async functions never are. With this mark, the tasks of one
- * thread share a copy, as all tasks of a worker [do in
+ * reads (`docs/internals/details/tasks.md`), which async functions never are. With this mark, the tasks of
+ * one thread share a copy, as all tasks of a worker [do in
  * Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also holds for
  * functions of a `remoteModule`. Values below 4 KiB are not shared. In a graph, write
  * `delayed(readOnly(fn))`; a fused chain is read-only only if all its steps are.
