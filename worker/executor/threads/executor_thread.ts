@@ -192,9 +192,11 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
 
   async shutDown(): Promise<void> {
     this.#withdrawAll();
-    const { abandonment, isReady, taskCount } = this.runner;
-    // A thread that is still loading would read the request only when it has finished.
-    if (abandonment !== undefined || (!isReady && taskCount === 0)) return await this.#detach();
+    const { abandonment, isReady, tasks } = this.runner;
+    // A thread that is still loading has nothing to clean up, and would read the request only afterwards.
+    const isLoading = !isReady &&
+      [...tasks].every(({ slot }) => Atomics.load(this.#slots.states, slot) === SlotState.withdrawn);
+    if (abandonment !== undefined || isLoading) return await this.#detach();
     this.close();
     const { closeGraceMs } = this.#options;
     const { promise: grace, resolve } = Promise.withResolvers<"stuck">();

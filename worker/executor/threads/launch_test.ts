@@ -27,3 +27,13 @@ Deno.test("startThreadsAhead leaves no thread to executors once it is disposed o
   await using later = await Harness.start({ heapBytes: HEAP });
   assert(await threadOf(later) > await threadOf(other));
 });
+
+Deno.test("ThreadExecutor.close does not wait for a thread that is still loading, even if it has a task", async () => {
+  const closeGraceMs = 30_000;
+  const entry = "data:text/javascript,setInterval(() => {}, 1000)"; // never gets ready
+  const harness = await Harness.start({ isLazy: true, entry, closeGraceMs });
+  harness.executor.execute([harness.request(() => 1, [])]);
+  const start = performance.now();
+  await harness.executor.close();
+  assert(performance.now() - start < closeGraceMs / 2);
+});
