@@ -1,5 +1,5 @@
 /**
- * The npm package, installed from a git clone and from its tarball into empty folders, without JSR. Run by
+ * The npm package, built and installed into empty folders as the manual says, without JSR. Run by
  * `deno task test runtimes`.
  */
 
@@ -8,6 +8,8 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { FLECHETTE } from "../../collections/table/tasks/engine/flechette.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
+import { readPage } from "../../tools/docs/manual_pages.ts";
 import { checkoutFiles, readManifest, root } from "../../tools/common/package.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
 import { installedRuntimes, mustRun } from "../support/runtimes/installed.ts";
@@ -16,38 +18,27 @@ const [node = "", bun = ""] = installedRuntimes().map(({ program }) => program);
 /** Has Node, and no Deno. */
 const env = { PATH: `${dirname(node)}:/usr/bin:/bin` };
 
-let folder: string;
-/** Projects with the package: installed by npm from a clone, and by Bun from the tarball. */
-let fromGit: string, fromTarball: string;
+let folder: string, clone: string;
+/** Projects into which npm and Bun have installed the tarball. */
+let ofNpm: string, ofBun: string;
 
 Deno.test.beforeAll(async () => {
   folder = await Deno.makeTempDir({ prefix: "dask-npm-" });
-  const clone = `${folder}/clone`;
-  // A new repository rather than `git clone`, so that uncommitted changes are tested.
+  clone = `${folder}/clone`;
+  // A copy rather than `git clone`, so that uncommitted changes are tested.
   for (const path of [...await checkoutFiles(), ".gitignore"]) {
     await Deno.mkdir(dirname(`${clone}/${path}`), { recursive: true });
     await Deno.copyFile(fileURLToPath(root) + path, `${clone}/${path}`);
   }
-  await mustRun(clone, "git", "init", "--quiet");
-  await mustRun(clone, "git", "add", ".");
-  await mustRun(
-    clone,
-    "git",
-    "-c",
-    "user.name=test",
-    "-c",
-    "user.email=test@example.com",
-    "commit",
-    "-qm",
-    "Test",
-  );
-
-  [fromGit, fromTarball] = [await project("git"), await project("tarball")];
-  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", `git+file://${clone}`);
-  // npm has packed the clone and unpacked the result. Packing those files again saves a second build.
-  const tarball = `${folder}/package.tgz`;
-  await mustRun(`${fromGit}/node_modules/@dask`, "tar", "czf", tarball, "distributed");
-  await mustRun(fromTarball, bun, "add", tarball);
+  const [, building = "", installing = ""] = /^(npm install .*npm pack) .*\n(npm install [^#]*)/m
+    .exec(await readPage("reference/platforms.md")) ?? [];
+  [ofNpm, ofBun] = [await project("npm"), await project("bun")];
+  for (const [cwd, line] of [[clone, building], [ofNpm, installing.replace("CLONE", clone)]] as const) {
+    assertMatch(line, /^npm install/);
+    const { code, stderr } = await runToEnd({ command: ["sh", "-c", line], cwd });
+    assertEquals([code, stderr.match(/^npm (?:warn|error).*/gm)], [0, null], stderr);
+  }
+  await mustRun(ofBun, bun, "add", `${clone}/dask-distributed-${(await readManifest()).version}.tgz`);
 });
 Deno.test.afterAll(() => Deno.remove(folder, { recursive: true }));
 
@@ -76,9 +67,9 @@ await client.close();`;
 Deno.test("Client.connect without an address runs tasks with npm's Deno, from Node, Bun and that Deno", async () => {
   for (
     const [cwd, ...command] of [
-      [fromGit, node, "local.js"],
-      [fromTarball, bun, "local.js"],
-      [fromGit, `${fromGit}/node_modules/.bin/deno`, "run", "-A", "local.js"],
+      [ofNpm, node, "local.js"],
+      [ofBun, bun, "local.js"],
+      [ofNpm, `${ofNpm}/node_modules/.bin/deno`, "run", "-A", "local.js"],
     ] as [string, string, ...string[]][]
   ) {
     await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
@@ -87,10 +78,33 @@ Deno.test("Client.connect without an address runs tasks with npm's Deno, from No
   }
 });
 
+Deno.test("README.md's first program runs on Node, without jsr: and without a warning", async () => {
+  const readme = await Deno.readTextFile(new URL("README.md", root));
+  const [program = "", printed] = /^\/\/ local\.ts.*?\/\/ (\d+)\n(?=```)/ms.exec(readme) ?? [];
+  await Deno.writeTextFile(`${ofNpm}/first.mts`, program.replace("jsr:", ""));
+  const { stdout, stderr } = await runToEnd({ command: [node, "first.mts"], cwd: ofNpm, env });
+  assertEquals([stdout, stderr], [`${printed}\n`, ""]);
+});
+
+// For this, npm builds the package twice more.
+for (const scheme of gateSample(["git+file"], 5)) {
+  Deno.test("npm installs the package from a git repository", async () => {
+    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+    for (const args of [["init", "--quiet"], ["add", "."], [...author, "commit", "-qm", "Test"]]) {
+      await mustRun(clone, "git", ...args);
+    }
+    const cwd = await project("git");
+    await mustRun(cwd, "npm", "install", "--no-audit", "--no-fund", `${scheme}://${clone}`);
+    await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
+    const { stdout, stderr } = await runToEnd({ command: [node, "local.js"], cwd, env });
+    assertEquals(stdout, "14\ntls://127.0.0.1\ntrue\n", stderr);
+  });
+}
+
 Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, from Node", async () => {
-  await Deno.writeTextFile(`${fromGit}/sales.csv`, "city,amount\nOslo,1\nOslo,2\n");
+  await Deno.writeTextFile(`${ofNpm}/sales.csv`, "city,amount\nOslo,1\nOslo,2\n");
   await Deno.writeTextFile(
-    `${fromGit}/bag.js`,
+    `${ofNpm}/bag.js`,
     `import { Client } from "@dask/distributed";
     import { readCsv, readParquet } from "@dask/distributed/bag";
     await using client = await Client.connect();
@@ -99,14 +113,14 @@ Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, fro
     const totals = readParquet(client, "out").reduceBy((row) => row.city, (n, row) => n + row.amount, 0, sum);
     console.log(JSON.stringify(await totals.toArray()));`,
   );
-  const { stdout, stderr } = await runToEnd({ command: [node, "bag.js"], cwd: fromGit, env });
+  const { stdout, stderr } = await runToEnd({ command: [node, "bag.js"], cwd: ofNpm, env });
   assertEquals(stdout, `[["Oslo",3]]\n`, stderr);
 });
 
 Deno.test("A Table of the npm package runs from Node, once its optional peer is installed", async (t) => {
-  await Deno.writeTextFile(`${fromGit}/amounts.csv`, "amount\n1\n2\n");
+  await Deno.writeTextFile(`${ofNpm}/amounts.csv`, "amount\n1\n2\n");
   await Deno.writeTextFile(
-    `${fromGit}/table.js`,
+    `${ofNpm}/table.js`,
     `import { Client } from "@dask/distributed";
     import { readCsv } from "@dask/distributed/table";
     await using client = await Client.connect();
@@ -115,17 +129,17 @@ Deno.test("A Table of the npm package runs from Node, once its optional peer is 
       .aggregate([], { total: "sum(twice)" });
     console.log(await totals.toArray().then(JSON.stringify, (error) => error.message));`,
   );
-  const run = () => runToEnd({ command: [node, "table.js"], cwd: fromGit, env });
+  const run = () => runToEnd({ command: [node, "table.js"], cwd: ofNpm, env });
   const advice = (await run()).stdout;
   const [, peer = ""] = /`npm install (@duckdb\S+)`/.exec(advice) ?? [];
   assertMatch(peer, /^@duckdb/, advice);
-  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", peer);
+  await mustRun(ofNpm, "npm", "install", "--no-audit", "--no-fund", peer);
   const { stdout, stderr } = await run();
   assertEquals(stdout, `[{"total":6}]\n`, stderr);
 
   await t.step("and Node and Bun get its columns, its Arrow and its first rows", async () => {
     await mustRun(
-      fromGit,
+      ofNpm,
       "npm",
       "install",
       "--no-audit",
@@ -133,7 +147,7 @@ Deno.test("A Table of the npm package runs from Node, once its optional peer is 
       `${FLECHETTE.name}@${FLECHETTE.version}`,
     );
     await Deno.writeTextFile(
-      `${fromGit}/columns.js`,
+      `${ofNpm}/columns.js`,
       `import { Client } from "@dask/distributed";
       import { query } from "@dask/distributed/table";
       import { tableFromIPC } from "${FLECHETTE.name}";
@@ -147,7 +161,7 @@ Deno.test("A Table of the npm package runs from Node, once its optional peer is 
     );
     const ids = "9223372036854775807,9223372036854775806";
     for (const program of [node, bun]) {
-      const { stdout, stderr } = await runToEnd({ command: [program, "columns.js"], cwd: fromGit, env });
+      const { stdout, stderr } = await runToEnd({ command: [program, "columns.js"], cwd: ofNpm, env });
       assertEquals(stdout.split("\n"), [
         `BigInt64Array ${ids} Float64Array 0,0.5`,
         ids,
@@ -163,7 +177,7 @@ Deno.test("A Bag of the npm package uses CSV and Parquet in a sandbox without np
   await Deno.mkdir(data);
   await Deno.writeTextFile(`${data}/in.csv`, "city\nOslo\n");
   await Deno.writeTextFile(
-    `${fromGit}/sandbox.js`,
+    `${ofNpm}/sandbox.js`,
     `import { LocalCluster } from "@dask/distributed";
     import { readCsv, readParquet } from "@dask/distributed/bag";
     const taskPermissions = "read=${data},write=${data}";
@@ -172,14 +186,14 @@ Deno.test("A Bag of the npm package uses CSV and Parquet in a sandbox without np
     await readCsv(client, "${data}/in.csv").writeParquet("${data}/out");
     console.log(JSON.stringify(await readParquet(client, "${data}/out").toArray()));`,
   );
-  const command = [`${fromGit}/node_modules/.bin/deno`, "run", "-A", "sandbox.js"] as const;
-  const { stdout, stderr } = await runToEnd({ command, cwd: fromGit, env });
+  const command = [`${ofNpm}/node_modules/.bin/deno`, "run", "-A", "sandbox.js"] as const;
+  const { stdout, stderr } = await runToEnd({ command, cwd: ofNpm, env });
   assertEquals(stdout, `[{"city":"Oslo"}]\n`, stderr);
 });
 
 Deno.test("The dask command of the npm package starts a cluster with a sandbox, and stops at SIGTERM", async () => {
-  const dask = `${fromTarball}/node_modules/.bin/dask`;
-  const place = { cwd: fromTarball, env };
+  const dask = `${ofBun}/node_modules/.bin/dask`;
+  const place = { cwd: ofBun, env };
   const made = await runToEnd({ ...place, command: [dask, "certs", "certs"] });
   assertStringIncludes(made.stdout, "  dask worker --config certs/worker.yaml\n", made.stderr);
   await using scheduler = new TestProcess({
@@ -196,7 +210,7 @@ Deno.test("The dask command of the npm package starts a cluster with a sandbox, 
   });
   await worker.line(/Registered to:\s+tls:/, { deadline: 120 });
   await Deno.writeTextFile(
-    `${fromTarball}/main.js`,
+    `${ofBun}/main.js`,
     `import { Client } from "@dask/distributed";
     await using client = await Client.connect("${address}", { config: "certs/client.yaml" });
     console.log(await client.submit((x) => x + 1, 41).result());`,
@@ -211,8 +225,8 @@ Deno.test("The dask command of the npm package starts a cluster with a sandbox, 
 });
 
 Deno.test("The types of the npm package pass tsc --strict, and a wrong argument gets a short error", async () => {
-  await mustRun(fromGit, "npm", "install", "--no-audit", "--no-fund", "@types/node@26.6.13");
-  const file = `${fromGit}/typed.ts`;
+  await mustRun(ofNpm, "npm", "install", "--no-audit", "--no-fund", "@types/node@26.6.13");
+  const file = `${ofNpm}/typed.ts`;
   const entries = Object.keys((await readManifest()).exports).map((name) =>
     `@dask/distributed${name.slice(1)}`
   );
@@ -229,7 +243,7 @@ Deno.test("The types of the npm package pass tsc --strict, and a wrong argument 
     strict: true,
     target: ts.ScriptTarget.ES2024,
     module: ts.ModuleKind.NodeNext,
-    typeRoots: [`${fromGit}/node_modules/@types`],
+    typeRoots: [`${ofNpm}/node_modules/@types`],
   });
   const errors = ts.getPreEmitDiagnostics(program).map(({ messageText }) =>
     ts.flattenDiagnosticMessageText(messageText, "\n")
@@ -243,11 +257,11 @@ Deno.test("The types of the npm package pass tsc --strict, and a wrong argument 
 
 Deno.test("Client.connect on Node takes the options of a LocalCluster", async () => {
   await Deno.writeTextFile(
-    `${fromGit}/sized.js`,
+    `${ofNpm}/sized.js`,
     `import { Client } from "@dask/distributed";
     await using client = await Client.connect(undefined, { nWorkers: 2, tasksPerThread: 3 });
     console.log(Object.values(await client.nthreads()).join());`,
   );
-  const { stdout, stderr } = await runToEnd({ command: [node, "sized.js"], cwd: fromGit, env });
+  const { stdout, stderr } = await runToEnd({ command: [node, "sized.js"], cwd: ofNpm, env });
   assertEquals(stdout, "3,3\n", stderr);
 });
