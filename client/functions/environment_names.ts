@@ -22,10 +22,13 @@ const withNames = variantsBy((list: string) => ({ env: list.split(" ") }));
 /** Adds the field `env` to a body, if it needs one. */
 export function withEnvironment(plain: NamedFunctionBody): NamedFunctionBody { // hot: per task
   let read = names.get(plain.body);
-  if (read === undefined) names.set(plain.body, read = namesIn(sourcesOf(plain.body).join("\n")));
-  const present = read.filter((variable) =>
-    runtime.may({ name: "env", variable }) && runtime.variable(variable) !== undefined
-  );
+  if (read === undefined) {
+    read = namesIn(sourcesOf(plain.body).join("\n")).filter((variable) =>
+      runtime.may({ name: "env", variable })
+    );
+    names.set(plain.body, read);
+  }
+  const present = read.length === 0 ? read : read.filter((name) => runtime.variable(name) !== undefined);
   if (present.length === 0) return plain;
   const made = { ...withNames(plain, present.join(" ")), code: plain.code ?? plain };
   shareSite(made.hash, plain.hash);

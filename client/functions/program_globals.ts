@@ -4,7 +4,7 @@ import { findTaskServices } from "../../runtime/task_client_interface.ts";
 import { THREAD_GLOBALS } from "./executor_global_names.ts";
 import { programFiles } from "./program/program_files.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import type { AnyFunction } from "./source_body.ts";
+import { type AnyFunction, textOf } from "./source_body.ts";
 
 /** What a function's source does with globals. */
 export interface GlobalUses {
@@ -55,7 +55,8 @@ export function isReplaced(name: string): boolean { // hot: per task
   if (before !== undefined && "value" in before && !Object.is(before.value, value)) return true;
   if (typeof value !== "function") return false;
   // A module that was loaded before this package may have replaced it.
-  if (!inProgram.has(value)) inProgram.set(value, isInProgram(value as AnyFunction));
+  const fn = value as AnyFunction;
+  if (!inProgram.has(fn)) inProgram.set(fn, !textOf(fn).endsWith("[native code] }") && isInProgram(fn));
   return inProgram.get(value) === true;
 }
 
