@@ -133,9 +133,11 @@ export async function actorOf<T>(
   remakes: number,
   limits: DeadlineOptions,
   captured?: CapturedObjects,
+  findChangedField?: () => string | undefined,
 ): Promise<Actor<T>> {
   const actor = new RemoteActor(session, future, remakes, limits);
   actor.captured = captured;
+  actor.findChangedField = findChangedField;
   try {
     await actor.place();
   } catch (error) {
@@ -159,6 +161,8 @@ interface Call {
 export class RemoteActor implements ActorCaller {
   /** The objects in the outer variables of its class, if this program has created it. */
   captured: CapturedObjects | undefined = undefined;
+  /** Names a static field of its class that the program has changed since, if its class has a copy of them. */
+  findChangedField: (() => string | undefined) | undefined = undefined;
   readonly #session: Session;
   readonly #future: Future<unknown>;
   /** Timeout and signal for each call. */
@@ -226,6 +230,13 @@ export class RemoteActor implements ActorCaller {
       given,
       () => "actors take values, not Futures; pass the result of await future.result() instead",
     );
+    const changed = this.findChangedField?.();
+    if (changed !== undefined) {
+      throw wrongArgument(
+        `Cannot call "${method}" of actor "${this.key}": the program has changed "${changed}" since it created ` +
+          "the actor, which has the old value; pass the value to a method, or create a new actor",
+      );
+    }
     const sent = this.captured === undefined ? given : [...given, ...callValuesOf(given, this.captured)];
     checkBesideClasses({ name: method, objects: this.captured }, given);
     const args = argumentsToSend(serializeCall(method, sent), this.#session.sharesMemory);

@@ -6,6 +6,7 @@ import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
+import { watchStatics } from "./functions/changed_classes.ts";
 import { functionBody, makerOf, ownBody } from "./functions/function_source.ts";
 import { placeholderFor, refuseAsTask } from "./functions/known_bodies.ts";
 import { pythonFunction } from "./functions/python_function.ts";
@@ -144,7 +145,8 @@ export class SessionSubmitter {
     const body = ownBody(makerOf(make), functionBody);
     const future = tasks.submit(placeholderFor(body), args);
     const { retries, signal, timeout } = this.#options;
-    return await actorOf(this.#session, future, timesOf(retries), { signal, timeout }, body.objects);
+    const statics = body.objects === undefined ? undefined : watchStatics(make);
+    return await actorOf(this.#session, future, timesOf(retries), { signal, timeout }, body.objects, statics);
   }
 
   python(fn: string, keywords: Readonly<Record<string, unknown>> = {}): PythonFunction<unknown> {

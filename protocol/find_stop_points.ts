@@ -10,7 +10,7 @@
 
 import type { AnyNode, Program } from "acorn";
 import { StopPoint, type StopPoints } from "./messages/functions/cancellation_points.ts";
-import { resolveModuleVariables } from "../analysis/functions/free_variables.ts";
+import { resolveBindings } from "../analysis/functions/free_variables.ts";
 import {
   childrenOf,
   type FunctionNode,
@@ -55,8 +55,8 @@ export function findStopPoints(fn: FunctionNode, shift: number): StopPoints {
  * such functions.
  */
 export function findModuleStopPoints(program: Program): StopPoints {
-  const { locals } = resolveModuleVariables(program);
-  const variableOf = (name: MaybeNode) => name ? locals.get(name) ?? identifierOf(name) : undefined;
+  const bindings = resolveBindings(program);
+  const variableOf = (name: MaybeNode) => name ? bindings.get(name) ?? identifierOf(name) : undefined;
   const declared = new Map(
     nodesIn(program).flatMap((node) => {
       const fn = node.type === "VariableDeclarator" ? node.init : node;

@@ -76,24 +76,31 @@ export function resolveVariables(fn: FunctionNode): ReadonlyMap<AnyNode, string>
   return variables;
 }
 
-/** The variables that the identifiers of a module refer to. An identifier that is a global is in neither. */
-export interface ModuleVariables {
-  /** The identifiers of top-level variables and imports. */
-  readonly topLevel: ReadonlySet<AnyNode>;
-  /** For each identifier of an inner variable, a string that identifies the variable. */
-  readonly locals: ReadonlyMap<AnyNode, string>;
+/** A variable, parameter or import of a module. */
+export interface Binding {
+  readonly name: string;
+  /** Whether the module's top level declares it. */
+  readonly isTopLevel: boolean;
+  /** The function of which each call has its own, if there is one. */
+  readonly owner: FunctionNode | undefined;
+  /** The identifiers that declare it or refer to it. */
+  readonly identifiers: Identifier[];
 }
 
-/** Resolves the identifiers of a module. */
-export function resolveModuleVariables(program: Program): ModuleVariables {
-  const [topLevel, locals] = [new Set<AnyNode>(), new Map<AnyNode, string>()];
-  const numbers = new Map<Scope, number>();
-  new Analysis((name, scope) => {
-    if (scope.parent === undefined) return void topLevel.add(name);
-    if (!numbers.has(scope)) numbers.set(scope, numbers.size);
-    locals.set(name, `${name.name} ${numbers.get(scope)}`);
+/** Maps each identifier of a module, except globals, to its binding. */
+export function resolveBindings(program: Program): ReadonlyMap<AnyNode, Binding> {
+  const bindings = new Map<AnyNode, Binding>();
+  const byScope = new Map<Scope, Map<string, Binding>>();
+  new Analysis((identifier, scope) => {
+    const { name } = identifier;
+    const own = byScope.get(scope) ?? new Map<string, Binding>();
+    const binding = own.get(name) ??
+      { name, isTopLevel: scope.parent === undefined, owner: scope.owner, identifiers: [] };
+    byScope.set(scope, own.set(name, binding));
+    binding.identifiers.push(identifier);
+    bindings.set(identifier, binding);
   }).module(program);
-  return { topLevel, locals };
+  return bindings;
 }
 
 class Scope {
@@ -101,9 +108,12 @@ class Scope {
   readonly parent: Scope | undefined;
   /** Whether `this` belongs to something inside the analysed function. */
   readonly hasThis: boolean;
+  /** The innermost function that the scope belongs to. */
+  readonly owner: FunctionNode | undefined;
 
-  constructor(parent: Scope | undefined, hasThis: boolean = parent?.hasThis ?? false) {
+  constructor(parent: Scope | undefined, hasThis: boolean = parent?.hasThis ?? false, owner?: FunctionNode) {
     this.parent = parent;
+    this.owner = owner ?? parent?.owner;
     this.hasThis = hasThis;
   }
 
@@ -138,7 +148,7 @@ class Analysis {
       declarePattern(node.id, around);
     }
     if (this.#onVariable !== undefined && around !== undefined) this.#child(node.id, around);
-    const scope = new Scope(around, isArrow ? around?.hasThis ?? false : hasThisValue);
+    const scope = new Scope(around, isArrow ? around?.hasThis ?? false : hasThisValue, node);
     if (!isArrow) scope.names.add("arguments");
     const { params, body } = node;
     for (const param of params) declarePattern(param, scope);
@@ -245,7 +255,10 @@ class Analysis {
 
   #class(node: ClassNode, scope: Scope): void {
     const inside = new Scope(scope);
-    declarePattern(node.id, inside);
+    // The name in a declared class is always that class, so it can share the variable of the outer scope.
+    const isDeclared = node.type === "ClassDeclaration" && scope.names.has(node.id?.name ?? "");
+    if (!isDeclared) declarePattern(node.id, inside);
+    this.#child(node.id, inside);
     this.#child(node.superClass, inside);
     this.#child(node.body, inside);
   }

@@ -1,22 +1,19 @@
 /**
- * Finds properties that a function or class reads on itself (such as `fn.cache`) but does not define in its
- * source. A copy rebuilt from the source on a worker would lack them.
+ * Finds properties that a function reads on itself (such as `fn.cache`) but does not define in its source. A
+ * copy rebuilt from the source on a worker would lack them.
  */
 
 import type { AnyNode } from "acorn";
 import { findDependencies } from "./free_variables.ts";
 import {
   childrenOf,
-  type ClassNode,
   type FunctionNode,
   hasInterpolatedKey,
   identifierOf,
   idOf,
   isCall,
-  isStatic,
   keyNodeOf,
   keyOf,
-  membersOf,
   nameOf,
   nodesIn,
 } from "./ast_helpers.ts";
@@ -39,7 +36,7 @@ const RETURNING = /^(assign|definePropert.*|freeze|seal|preventExtensions|setPro
 export function findOwnProperties(fn: FunctionNode): PropertyTest | undefined {
   const name = fn.id?.name;
   if (name === undefined) return undefined;
-  const test = testOf(fn, (node) => identifierOf(node) === name, []);
+  const test = testOf(fn, (node) => identifierOf(node) === name);
   if (test === undefined) return undefined;
   const isShadowed = !findDependencies({ ...fn, id: null } as FunctionNode).free.some((use) =>
     use.name === name
@@ -47,41 +44,13 @@ export function findOwnProperties(fn: FunctionNode): PropertyTest | undefined {
   return isShadowed ? undefined : test;
 }
 
-/**
- * Returns the {@linkcode PropertyTest} for a class; undefined if it reads no static property, or has a static
- * block, which could define any.
- */
-export function findStaticProperties(type: ClassNode | FunctionNode): PropertyTest | undefined {
-  const declared = declaredStatics(type);
-  if (declared === undefined) return undefined;
-  const statics = membersOf(type).filter(isStatic);
-  const name = type.id?.name;
-  const isClass = (node: AnyNode): boolean => {
-    if (node.type === "Identifier") return node.name === name;
-    if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
-    return statics.some(({ start, end }) => start <= node.start && node.end <= end);
-  };
-  return testOf(type, isClass, declared);
-}
-
-/** Returns the names of a class's static members; undefined if a static block could define any. */
-export function declaredStatics(type: AnyNode): readonly string[] | undefined {
-  const members = membersOf(type);
-  if (members.some((member) => member.type === "StaticBlock")) return undefined;
-  return members.filter(isStatic).map(knownKeyOf);
-}
-
 /** Builds the test from the properties read on nodes that match `namesOwner`; undefined if none is read. */
-function testOf(
-  root: AnyNode,
-  namesOwner: (node: AnyNode) => boolean,
-  declared: readonly string[],
-): PropertyTest | undefined {
+function testOf(root: AnyNode, namesOwner: (node: AnyNode) => boolean): PropertyTest | undefined {
   const isOwner = (node: AnyNode): boolean =>
     namesOwner(node) ||
     (RETURNING.test(objectFunctionOf(node)) && argumentsOf(node).slice(0, 1).some(isOwner));
   const used = new Set<string | symbol>();
-  const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
+  const defined = new Set<string | symbol>(BUILT_IN);
   for (const parent of nodesIn(root)) {
     for (const node of childrenOf(parent)) {
       if (isOwner(node)) {

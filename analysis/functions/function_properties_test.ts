@@ -1,19 +1,16 @@
 import { assert, assertEquals } from "@std/assert";
-import { findOwnProperties, findStaticProperties } from "./function_properties.ts";
+import { findOwnProperties } from "./function_properties.ts";
 import { parseFunction } from "./parse_function.ts";
 import type { FunctionNode } from "./ast_helpers.ts";
 
-/**
- * Whether a copy of a class, or of a function `f` with this body, would lack a property `by` that it reads.
- */
+/** Whether a copy of a function `f` with this body would lack a property `by` that it reads. */
 function misses(text: string): boolean {
-  const isClass = text.startsWith("class");
-  const parsed = parseFunction(isClass ? text : `function f(x) { ${text} }`);
+  const parsed = parseFunction(`function f(x) { ${text} }`);
   assert(parsed !== undefined);
-  return (isClass ? findStaticProperties : findOwnProperties)(parsed.node as FunctionNode)?.("by") ?? false;
+  return findOwnProperties(parsed.node as FunctionNode)?.("by") ?? false;
 }
 
-Deno.test("An own property is not reported if the function or class defines it, or never reads it", () => {
+Deno.test("An own property is not reported if the function defines it, or never reads it", () => {
   const texts = [
     "return f['name']",
     "f['by'] ??= 1; return f.by",
@@ -22,12 +19,11 @@ Deno.test("An own property is not reported if the function or class defines it, 
     "return Reflect.get(x, 'by', f)",
     "Object.assign(f, { by: 1 }); return f.by",
     "Object.defineProperty(f, 'by', { value: 1 }); return f.by",
-    "class C { get() { return Object.getPrototypeOf(this.constructor) } }",
   ];
   assertEquals(texts.filter(misses), []);
 });
 
-Deno.test("An own property is reported if the function or class reads it without defining it", () => {
+Deno.test("An own property is reported if the function reads it without defining it", () => {
   const texts = [
     "return 'by' in f",
     "for (x in f) return x",
@@ -40,7 +36,6 @@ Deno.test("An own property is reported if the function or class reads it without
     "f['calls'] = 1; return f['by']",
     "return Object.assign({}, f)",
     "Object.assign(f, { calls: 1 }); return f.by",
-    "class C { static #by = 1; get() { return C.by ?? C.#by } }",
   ];
   assertEquals(texts.filter((text) => !misses(text)), []);
 });

@@ -19,19 +19,18 @@ import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { shareSite } from "./program/call_sites.ts";
-import { importOfVariable } from "./captured_imports.ts";
-import { importedUsesOf } from "./exported_functions.ts";
-import { Capture, type Plan, planOfValue } from "./function_plans.ts";
-import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
+import { bodyToRebuild, Capture, type Plan, planOfValue } from "./function_plans.ts";
+import { FunctionSourceError, refusal } from "./function_refusals.ts";
 import { closures, isFuture, noteErrorClass } from "./known_bodies.ts";
 import { automaticName } from "./own_classes.ts";
 import { globalHolders } from "./outer_variables.ts";
 import { isSmallData, type Known, LARGE_BYTES, readPartOf } from "./sent_values.ts";
 import { CapturedObjects, objectsIn } from "./shared_objects.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import { asCaptured, asValueOfClosure } from "./refusal_advice.ts";
+import { joinRebuilt, rebuildingOf, rebuiltBody } from "./rebuilt_bodies.ts";
 import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
 import { KEY, variableWithKey, whyNotCaptured } from "./uncapturable_values.ts";
+import { refuseHindered, variableOf } from "./value_origins.ts";
 
 /**
  * Number of levels of a value that {@linkcode roughSize} looks at, and of entries that it samples in each.
@@ -67,8 +66,8 @@ export function closureBody(
   const links = new Links(capture, pinned, root, plan);
   const made = links.bodyOf(isForOneTask ? ONE_CALL : root, plan.code.name);
   const mustKeepAll = isForOneTask && links.hasRoot;
-  if (!links.importSharedData() && !mustKeepAll) return made;
-  return new Links(capture, pinned, root, plan).bodyOf(
+  if (!links.shareRebuilt() && !mustKeepAll) return made;
+  return capture.origins?.imports.get(root) ?? new Links(capture, pinned, root, plan).bodyOf(
     isForOneTask && !mustKeepAll ? ONE_CALL : root,
     plan.code.name,
   );
@@ -161,34 +160,36 @@ class Links {
   }
 
   /**
-   * Has workers import the data that an imported helper uses too, so that a task has it only once. Returns
-   * whether there is any.
+   * Has workers rebuild the copied variables that rebuilt code uses too, so that a task has each only once.
+   * Returns whether there are any.
    *
-   * @throws {FunctionSourceError} If such a helper changes the data.
+   * @throws {FunctionSourceError} If tasks assign to one, and the function that uses it can't be rebuilt.
    */
-  importSharedData(): boolean {
-    const { imports, variables = new Map() } = this.#capture.origins ?? {};
-    let isAny = false;
-    for (const [value, variable] of variables) {
-      const uses = this.#links.flatMap(([fn]) => importedUsesOf(fn, variable));
-      if (uses.some(({ kind, when }) => kind === "write" && when !== "now")) {
-        throw refuse(
-          this.#plan?.code.name ?? "",
-          `it uses "${variable.name}", which an imported helper changes in each worker's own module`,
-          "let the helper return the new data, or export the function from that module",
-        );
+  shareRebuilt(): boolean { // hot: per closure
+    const recipes = this.#links.flatMap(([, link]) => typeof link === "string" ? [] : link.recipe ?? []);
+    const { imports, copies } = this.#capture.origins ?? {};
+    if (imports === undefined || recipes.every(({ reach }) => reach.files.size === 0)) return false;
+    const size = imports.size;
+    for (const [fn, user, outer, value] of copies ?? []) {
+      const variable = variableOf(user, outer);
+      const homes = recipes.filter(({ reach }) => variable !== undefined && reach.has(variable));
+      if (variable === undefined || homes.length === 0 || imports.has(value)) continue;
+      if (homes.some(({ assigned }) => assigned.has(variable))) {
+        imports.set(fn, bodyToRebuild(fn, variable.name, this.#capture.entry));
+      } else if (Object(value) === value && !recipes.some(({ root }) => root === variable)) {
+        const { recipe, hindrance } = rebuildingOf(variable);
+        if (hindrance !== undefined) throw refuseHindered(user.name, hindrance);
+        if (recipe !== undefined) imports.set(value, rebuiltBody(recipe));
       }
-      const body = uses.length > 0 && importOfVariable(variable);
-      if (body) imports?.set(value, body);
-      isAny ||= Boolean(body);
     }
-    return isAny;
+    return imports.size > size;
   }
 
   /** Encodes `value`, and returns the body of kind `closure`. */
   bodyOf(value: object, name: string): NamedFunctionBody {
     const values = this.#encode(value, name);
-    const links = this.#links.map(([, link]) => link);
+    const links = joinRebuilt(this.#links.map(([, link]) => link));
+    links.forEach((link, i) => this.#links[i] = [this.#links[i]?.[0] as object, link]);
     const { sharing } = useOfChain(links.map((link) => ({
       sharing: (typeof link === "string" ? undefined : link.sharing) ?? "none",
       isReadOnly: false,
@@ -251,14 +252,13 @@ class Links {
       if (key !== undefined) throw new SerializationError(`"${key}": ${KEY.why}; ${KEY.whatToDo}`, key);
       return [body, ...buffers];
     } catch (error) {
-      const { state } = this.#capture;
-      if (state !== undefined) throw refuse(name, state.why, state.whatToDo, error);
-      if (!this.#capture.isAutomatic) {
-        const isNested = error instanceof FunctionSourceError && this.#root !== undefined;
-        throw isNested ? asValueOfClosure(error, this.#root.name) : error;
-      }
-      if (error instanceof SerializationError) throw asCaptured(refuseValue(error, name), name);
-      throw error instanceof FunctionSourceError ? asCaptured(error, name) : error;
+      const [variable = ""] = /(?<=^closure\.)[^.[]+/.exec((error as SerializationError).path ?? "") ?? [];
+      const ofVariable = this.#capture.origins?.hindrances.get(variable);
+      const hindrance = this.#capture.hindrance ?? (ofVariable?.reason === "local" ? undefined : ofVariable);
+      if (hindrance !== undefined) throw refuseHindered(name, hindrance, error);
+      throw this.#capture.isAutomatic && error instanceof SerializationError
+        ? refuseValue(error, name)
+        : error;
     }
   }
 
@@ -306,6 +306,9 @@ class Links {
       // The path from the user's variable says more than what is wrong deep inside a package.
       const isForeign = this.#capture.isAutomatic && this.#root && isInProgram(this.#root) &&
         !isInProgram(fn);
+      const hindrance = this.#capture.origins?.hindrances.get(fn);
+      const isBetter = isForeign ? hindrance?.reason !== "local" : hindrance?.reason === "task changes";
+      if (isBetter) this.#capture.hindrance ??= hindrance;
       if (error instanceof FunctionSourceError && isForeign) return OF_PACKAGE;
       throw error;
     }
@@ -313,7 +316,9 @@ class Links {
     noteErrorClass(fn);
     // A closure whose values were read earlier brings its own inputs.
     for (const input of code.inputs ?? []) this.#inputs.push(input);
-    if (captures === undefined) return this.#add(fn, isClass(fn) ? this.#distinct(code) : code);
+    if (captures === undefined) {
+      return this.#add(fn, isClass(fn) && !code.recipe ? this.#distinct(code) : code);
+    }
     return this.#addWithValues(fn, plan);
   }
 

@@ -5,6 +5,8 @@
 
 import type { AnyNode } from "acorn";
 import { isOwnEntry, occurrencesOf } from "./program/call_sites.ts";
+import { refuse } from "./function_refusals.ts";
+import { rebuildingOf } from "./rebuilt_bodies.ts";
 import { graphOfImport } from "./module_body.ts";
 import { resolveInProgram } from "./modules/program_imports.ts";
 import { nodesIn, stringOf } from "../../analysis/functions/ast_helpers.ts";
@@ -32,16 +34,37 @@ export function findBareImports(fn: AnyNode, shift: number): BareImport[] {
  * Returns the field `specifiers` of a function's body (`docs/internals/wire.md`). It leaves out the names
  * that the program can't resolve, which the worker then tries itself.
  *
+ * @param fn The name of the function.
  * @param text The function's source.
  * @param caller URL of the file that submits the function.
+ * @throws {FunctionSourceError} If the program configures one of the packages.
  * @throws {TypeError} If a name leads to a local module, and the version of a package in it is unknown.
  */
-export function resolveImports(imports: readonly BareImport[], text: string, caller: string): unknown[] {
+export function resolveImports(
+  imports: readonly BareImport[],
+  fn: string,
+  text: string,
+  caller: string,
+): unknown[] {
   const [occurrence] = occurrencesOf(text, [caller]); // scopes of the import map apply to the function's file
   return imports.flatMap(([start, end, name]) => {
     const url = resolveInProgram(name, occurrence?.file ?? caller);
     if (url === undefined || isOwnEntry(url)) return [];
+    checkUnconfigured(url, name, fn);
     const graph = graphOfImport(url);
     return url === name && graph === undefined ? [] : [[start, end, { url, ...graph }]];
   });
+}
+
+function checkUnconfigured(url: string, name: string, fn: string): void {
+  if (url.startsWith("file:")) return;
+  const { recipe, hindrance } = rebuildingOf({ url, path: [] });
+  if (hindrance !== undefined) throw refuse(fn, hindrance.why, hindrance.whatToDo);
+  // The function is then rebuilt from its file, with these statements, if that is possible.
+  if (recipe?.configuration.length === 0) return;
+  throw refuse(
+    fn,
+    `it imports "${name}", which the program configures`,
+    "import that at the top of the file",
+  );
 }

@@ -34,3 +34,14 @@ export const THREAD_GLOBALS: ReadonlySet<string> = new Set(NAMES.trim().split(/\
  * package to get their types.
  */
 export const TASK_NAMES: ReadonlySet<string> = new Set(["currentTask", "workerClient", "Reschedule"]);
+
+/** The globals whose functions a program may keep in variables, as in `const { floor } = Math`. */
+const OWNERS = "globalThis Array Date JSON Math Number Object String console Deno".split(" ");
+
+/** Returns the global that has a function or class in every thread; undefined for any other function. */
+export function globalOwnerOf(fn: { readonly name: string }): string | undefined {
+  return OWNERS.find((owner) =>
+    (owner !== "globalThis" || THREAD_GLOBALS.has(fn.name)) &&
+    Reflect.get(globalThis, owner)?.[fn.name] === fn
+  );
+}

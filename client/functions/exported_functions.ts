@@ -22,28 +22,24 @@ import { tryResolveHere } from "../../runtime/modules/import_module.ts";
 import { requireLoaded } from "../../runtime/modules/require_loaded.ts";
 import { isUploaded, readText } from "../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../runtime/modules/source_maps.ts";
+import { reassignedIn } from "../../analysis/functions/assignment_targets.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
 import { callingFiles, occurrencesOf } from "./program/call_sites.ts";
 import { noteErrorClass } from "./known_bodies.ts";
-import { graphOfImport, type ModuleBody, moduleBody } from "./module_body.ts";
-import { isCode, isVariable, outlineOf, type Variable } from "./program/module_outline.ts";
-import { accessesBy, findUnseenState, isReassigned, type UnseenState } from "./program/module_state.ts";
-import { programFile, programFiles } from "./program/program_files.ts";
+import { isCode, isVariable, outlineOf } from "./program/module_outline.ts";
+import { changeOf, hasChanged, programFile, programFiles } from "./program/program_files.ts";
 import { resolveInProgram } from "./modules/program_imports.ts";
 import { replImports } from "./repl_imports.ts";
-import type { Use } from "./program/variable_uses.ts";
 import { identifierOf, literalOf } from "../../analysis/functions/ast_helpers.ts";
 
 /** The result of {@linkcode findExport}. */
 export interface ExportSearch {
-  /** Whether the export was found; `"maybe"` if its source is in a module that can't be searched. */
-  readonly isExported?: true | "maybe";
-  /** The reference to the export, if one was found that workers can import. */
-  readonly body?: ModuleBody;
-  /** Otherwise: why a module that may export the function can't be used, if there is one. */
+  /** The module that exports the function, and the name of the export. */
+  readonly found?: { readonly url: string; readonly name: string };
+  /** Otherwise: why a module that may export the function can't be searched, if there is one. */
   readonly obstacle?: string | undefined;
-  /** Or: the state that the export reads, and that it would not have if workers imported it. */
-  readonly state?: UnseenState;
+  /** Whether the source of the function is in that module. */
+  readonly isLikely?: boolean;
 }
 
 /** A module that the program has loaded. */
@@ -60,8 +56,6 @@ type Exports = Readonly<Record<string, unknown>>;
 const exportsByFile = new Map<string, Exports>();
 /** The imports of each file that was searched, by its URL. */
 const importsByFile = new Map<string, readonly LoadedModule[]>();
-/** The URLs of the modules whose files were found to be those that the program has loaded. */
-const unchanged = new Set<string>();
 
 /** The files that registered each class. */
 const homes = new WeakMap<object, readonly string[]>();
@@ -84,17 +78,17 @@ export function findExport(fn: object): ExportSearch {
       continue;
     }
     for (const module of importsOf(file)) {
-      const found = searchModule(fn, module);
-      if (found.isExported === true) return found;
-      obstacle ??= found.obstacle;
+      const search = searchModule(fn, module);
+      if (search.found !== undefined) return search;
+      obstacle ??= search.obstacle;
     }
   }
   const typed = Array.from(replImports, (name) => resolveInProgram(name, runtime.mainModule));
   for (const url of [home[0], ...typed]) {
-    const found = url === undefined ? {} : searchModule(fn, { url, names: undefined });
-    if (found.isExported === true) return found;
+    const search = url === undefined ? {} : searchModule(fn, { url, names: undefined });
+    if (search.found !== undefined) return search;
   }
-  return obstacle === undefined ? { obstacle: changed } : { obstacle, isExported: "maybe" };
+  return obstacle === undefined ? { obstacle: changed } : { obstacle, isLikely: true };
 }
 
 function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
@@ -118,41 +112,20 @@ function searchModule(fn: object, { url, names }: LoadedModule): ExportSearch {
       };
     }
   }
-  if (name === undefined) return {};
-  const reference = referenceTo(url, name);
-  if (reference.body !== undefined) {
-    locations.set(fn, { url, name });
-    noteErrorClassesOf(url);
-  }
-  return { isExported: true, ...reference };
+  return name === undefined ? {} : { found: { url, name } };
 }
 
 /**
- * Notes the error classes that the calling files import from a module that workers load, or from its imports.
+ * Notes the error classes that the calling files import from these files, which workers load.
  */
-function noteErrorClassesOf(url: string): void {
-  const { files = {} } = graphOfImport(url) ?? {};
-  for (const module of [...importsByFile.values()].flat().filter(({ url }) => url in files)) {
+export function noteErrorClassesOf(files: readonly string[]): void {
+  for (const module of [...importsByFile.values()].flat().filter(({ url }) => files.includes(url))) {
     try {
       Object.values(exportsOf(module.url) ?? {}).forEach(noteErrorClass);
     } catch {
       // A module with a top-level await can't be read.
     }
   }
-}
-
-/** Where each function was found that workers import. */
-const locations = new WeakMap<
-  object,
-  { readonly url: string; readonly name: string; uses?: ReadonlyMap<unknown, readonly Use[]> }
->();
-
-/** Returns what `fn` does with a variable, if workers import `fn` and so have their own instance of that. */
-export function importedUsesOf(fn: object, variable: Variable): readonly Use[] {
-  const found = locations.get(fn);
-  if (found === undefined) return [];
-  found.uses ??= Map.groupBy(accessesBy(found.url, found.name), ({ root }) => root);
-  return found.uses.get(variable) ?? [];
 }
 
 /**
@@ -163,26 +136,13 @@ function exportWithSource(text: string, { url, names }: LoadedModule): string | 
   const file = outlineOf(url);
   const bare = (code: string) => code.replace(/\s+/g, "");
   const name = (names ?? file?.exportNames())?.find((name) => {
-    const root = file?.exported(name)?.root;
-    return isVariable(root) && isCode(root.value) && !isReassigned(root) &&
-      bare(root.file.code.slice(root.value?.start, root.value?.end)) === bare(text);
+    const variable = file?.exported(name);
+    if (!isVariable(variable) || !isCode(variable.value)) return false;
+    const assigned = reassignedIn(variable.file.program).map((target) => variable.file.bindingOf(target));
+    return bare(variable.file.textOf(variable.value)) === bare(text) &&
+      !assigned.some((binding) => binding?.isTopLevel && binding.name === variable.name);
   });
   return name && programFiles().flatMap((file) => file.offsetsOf(text)).length <= 1 ? name : undefined;
-}
-
-/** Returns the reference to an export, or why workers can't import it. */
-export function referenceTo(url: string, name: string): ExportSearch {
-  const graph = graphOfImport(url);
-  const files = Object.keys(graph?.files ?? {});
-  if (files.includes(runtime.mainModule)) {
-    return { obstacle: `"${url}" imports the main module, which each worker would then run` };
-  }
-  // Workers get the files as they are now, but must run what this program has loaded.
-  const changed = unchanged.has(url) ? undefined : files.find(hasChanged);
-  if (changed !== undefined) return { obstacle: changeOf(changed) };
-  unchanged.add(url);
-  const state = findUnseenState(url, name, files);
-  return state === undefined ? { body: moduleBody(url, name, graph) } : { state };
 }
 
 /**
@@ -219,19 +179,6 @@ function required(file: string): Exports {
   const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
   if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
   return requireLoaded(process.getBuiltinModule("node:fs").realpathSync(path), code);
-}
-
-/** Whether a local file was written while this program has been running. */
-function hasChanged(url: string): boolean {
-  if (!url.startsWith("file:") || isUploaded(url)) return false;
-  if (!runtime.may({ name: "read", path: new URL(url) })) return false;
-  const info = process.getBuiltinModule("node:fs").statSync(new URL(url), { throwIfNoEntry: false });
-  // A time in the future comes from another machine's clock, and says nothing.
-  return info !== undefined && info.mtimeMs > performance.timeOrigin && info.mtimeMs <= Date.now() + 1;
-}
-
-function changeOf(url: string): string {
-  return `"${url}" has changed since this program started, so it may differ from the code that is running`;
 }
 
 function importsOf(file: string): readonly LoadedModule[] {

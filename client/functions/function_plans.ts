@@ -1,24 +1,22 @@
 /**
- * Decides how a function or class is sent. A self-contained one is sent as its source. Any other is sent as a
- * reference to the module that exports it, or else as its source with the values of its outer variables.
+ * Decides how a function or class is sent. A self-contained one is sent as its source. Workers rebuild an
+ * export from its module if the rule for state allows that (`state/state_rule.ts`). Any other is sent as its
+ * source with the values of its outer variables, or else is rebuilt from its file, or else is refused.
  *
  * Unlike a task's function, one that other code uses as a value must also keep its properties, and a class
  * must stay a class.
  */
 
-import { declaredStatics } from "../../analysis/functions/function_properties.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { runtime } from "../../internal/js_runtime_compat.ts";
 import { scopesNeed } from "../../internal/v8/function_scopes.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { classWithPrototype, nameInProgram } from "../../protocol/values/clone/value_types.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { Later } from "./program/call_sites.ts";
-import { hasChangedSetting } from "./changed_classes.ts";
-import { THREAD_GLOBALS } from "./executor_global_names.ts";
-import { type ExportSearch, findExport } from "./exported_functions.ts";
-import { FunctionSourceError, refuse } from "./function_refusals.ts";
+import { findReplacedMethod, hasStatics } from "./changed_classes.ts";
+import { globalOwnerOf, THREAD_GLOBALS } from "./executor_global_names.ts";
+import { withLabel } from "./function_labels.ts";
+import { freeNamesOf, FunctionSourceError, refuse } from "./function_refusals.ts";
 import { bodies, type Closure, closures, isPlaceholder, refusals } from "./known_bodies.ts";
-import type { UnseenState } from "./program/module_state.ts";
 import {
   hasGlobals,
   type Origins,
@@ -29,12 +27,12 @@ import {
 } from "./outer_variables.ts";
 import { usesChangedGlobal } from "./program_globals.ts";
 import { isInProgram } from "./shadowed_names.ts";
+import { type Hindrance, type Rebuilding, rebuiltBody } from "./rebuilt_bodies.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
 import {
   type AnyFunction,
   checkProperties,
   draftBody,
-  findChange,
   finishedBody,
   isClass,
   isGenerator,
@@ -43,6 +41,9 @@ import {
   type SourceOptions,
   textOf,
 } from "./source_body.ts";
+import type { Recipe } from "./state/state_rule.ts";
+import { isCopyable } from "./uncapturable_values.ts";
+import { exportOf, rebuildingOfExport, rebuildingOfSource, refuseHindered } from "./value_origins.ts";
 
 /** How one function or class is sent. */
 export interface Plan {
@@ -66,7 +67,7 @@ export class Capture {
   /** Where the values that were read come from. */
   origins: Origins | undefined = undefined;
   /** Why a function that a module exports is sent with its values instead, if one is. */
-  state: UnseenState | undefined = undefined;
+  hindrance: Hindrance | undefined = undefined;
 
   constructor(entry: AnyFunction, later?: Later) {
     this.entry = entry;
@@ -74,22 +75,6 @@ export class Capture {
   }
 }
 
-/** The globals whose functions a program may keep in variables, as in `const { floor } = Math`. */
-const OWNERS = [
-  "globalThis",
-  "Array",
-  "Date",
-  "JSON",
-  "Math",
-  "Number",
-  "Object",
-  "String",
-  "console",
-  "Deno",
-];
-
-/** The search results of functions that no usable module exports. */
-const searches = new WeakMap<AnyFunction, ExportSearch>();
 /** The bodies of functions and classes that were used as values, and need no values themselves. */
 const valueBodies = new WeakMap<AnyFunction, NamedFunctionBody>();
 
@@ -136,12 +121,13 @@ export function planOfClosure({ fn, values = {} }: Closure, capture: Capture): P
     const variables = outerVariablesOf(fn, draft);
     const explicit = (draft.captured ?? []).map((name) => [name, values[name]] as const);
     capture.isExplicit ||= explicit.length > 0;
+    if (isClass(fn) && hasStatics(fn)) return planOfCopy(fn, capture, given, explicit);
     if (variables !== undefined) return planWith(fn, variables, options, capture, explicit);
     const code = finishedBody(fn, draft, options);
     return explicit.length === 0 ? { code } : { code, captures: Object.fromEntries(explicit) };
   } catch (error) {
     if (!(error instanceof FunctionSourceError)) throw error;
-    throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), given });
+    throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), isInProgram: isInProgram(fn), given });
   }
 }
 
@@ -158,55 +144,115 @@ export function planOfValue(fn: AnyFunction, capture: Capture): Plan {
     checkNested(own.fn);
     return plan;
   }
-  const hasStatics = isClass(fn) && readsStatics(fn, capture);
   const isPlain = !isClass(fn) && !hasProperties(fn);
-  const mayDiffer = hasStatics || (isClass(fn) && findChange(fn, "itself") !== undefined);
+  const mayDiffer = isClass(fn) && findReplacedMethod(fn, textOf(fn)) !== undefined;
   const code = (isPlain ? knownBody(fn) : undefined) ?? (capture.isAutomatic ? globalBody(fn) : undefined) ??
     (mayDiffer ? undefined : valueBodies.get(fn));
   if (code !== undefined && !(code.globals && usesChangedGlobal(code.globals) && !isPlaceholder(fn))) {
     return { code };
   }
-  const plan = isPlain
-    ? planOf(fn, { entry: capture.entry, isValue: true }, capture)
-    : exportOrClass(fn, capture, hasStatics);
+  const plan = planOf(fn, {
+    entry: capture.entry,
+    ...isClass(fn) ? { asClass: "itself" } : { isValue: true },
+  }, capture);
   if (plan.captures === undefined && plan.code.usesProperty === undefined) valueBodies.set(fn, plan.code);
   return plan;
 }
 
-/**
- * Whether the static fields of a class are read like variables, because the program may have changed them.
- * A registered class goes with every task, which that would slow down, so it needs a changed setting.
- */
-function readsStatics(type: AnyFunction, capture: Capture): boolean {
-  const { name } = classWithPrototype(type.prototype) ?? {};
-  if (name !== undefined && name !== nameInProgram(name)) {
-    return hasProperties(type) && scopesNeed() === undefined;
-  }
-  if (name !== undefined) {
-    return capture.isOfClasses && hasChangedSetting(type);
-  }
-  return capture.isAutomatic && hasProperties(type) && scopesNeed() === undefined;
-}
-
 function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan { // hot: per function
-  let search: ExportSearch | undefined;
   try {
-    const draft = draftBody(fn, options);
-    const variables = options.asClass === undefined ? outerVariablesOf(fn, draft) : undefined;
-    const needsValues = options.asClass === undefined ? variables !== undefined : usesOuterValues(fn, draft);
-    if (!needsValues) return { code: finishedBody(fn, draft, options) };
-    search = hasGlobals(variables) ? {} : searchOnce(fn);
-    if (search.body !== undefined) return { code: search.body };
-    if (search.state?.isFinal) throw refuse(draft.name, search.state.why, search.state.whatToDo);
-    capture.state ??= search.state;
-    return variables === undefined ? planOfClass(fn, capture) : planWith(fn, variables, options, capture);
+    return options.asClass === undefined
+      ? planOfFunction(fn, options, capture)
+      : planOfClass(fn, options, capture);
   } catch (error) {
     if (!(error instanceof FunctionSourceError)) throw error;
-    const { body, obstacle, state } = search ?? findExport(fn);
-    if (body !== undefined && !lacksReplacement(body, error)) return { code: body };
-    if (state !== undefined) throw refuse(nameOf(fn), state.why, state.whatToDo, error);
-    throw withLinesToWrite(error, { name: fn.name, text: textOf(fn), obstacle });
+    const { found } = exportOf(fn, true);
+    const { recipe, hindrance } = (found ? rebuildingOfExport(found) : rebuildingOfSource(fn)) ?? {};
+    const code = recipe && rebuiltFunction(fn, recipe, options.entry);
+    if (code !== undefined && !lacksReplacement(code, error)) return { code };
+    throw explained(error, fn, hindrance);
   }
+}
+
+/** Returns the error for a function that can be neither copied nor rebuilt, with the reason that helps most. */
+function explained(error: FunctionSourceError, fn: AnyFunction, hindrance: Hindrance | undefined): Error {
+  const { found, obstacle } = exportOf(fn);
+  const refused = { name: fn.name, text: textOf(fn), isInProgram: isInProgram(fn), obstacle };
+  // That a function has parameters around it is no news: they are why it had to be copied.
+  if (hindrance === undefined || hindrance.reason === "local") return withLinesToWrite(error, refused);
+  const { reason = "", why } = hindrance;
+  if (freeNamesOf(error) !== undefined && /^(?:varying|effect|program changes|compared)$/.test(reason)) {
+    // The values could be copied, if they could be read.
+    if (found === undefined) return withLinesToWrite(error, { ...refused, obstacle: why });
+    const flag = runtime.name === "Deno" ? "--allow-sys" : "--allow-inspector";
+    const whatToDo = scopesNeed() === "permission" ? `run the program with ${flag}` : hindrance.whatToDo;
+    return refuseHindered(nameOf(fn), { ...hindrance, whatToDo }, error);
+  }
+  const isOwnWrite = reason === "task changes" && freeNamesOf(error) === undefined && error.line > 0;
+  return found === undefined && (isOwnWrite || error.variable === undefined)
+    ? error
+    : refuseHindered(nameOf(fn), hindrance, error);
+}
+
+function rebuiltFunction(fn: AnyFunction, recipe: Recipe, entry: AnyFunction): NamedFunctionBody {
+  return withLabel(rebuiltBody(recipe, nameOf(fn)), entry);
+}
+
+/**
+ * Returns a body that rebuilds a function, together with all that it uses.
+ *
+ * @throws {FunctionSourceError} If the rule for state does not allow that.
+ */
+export function bodyToRebuild(fn: AnyFunction, variable: string, entry: AnyFunction): NamedFunctionBody {
+  const { recipe } = rebuildingOfSource(fn) ?? {};
+  if (recipe !== undefined) return rebuiltFunction(fn, recipe, entry);
+  throw refuse(
+    nameOf(fn),
+    `it uses "${variable}", which tasks assign to`,
+    "use that only in top-level functions",
+  );
+}
+
+/** Returns the plan of an export that workers can rebuild. For any other export, notes why they can't. */
+function planOfExport(fn: AnyFunction, { entry }: SourceOptions, capture: Capture): Plan | undefined {
+  const { found } = exportOf(fn);
+  const { recipe, hindrance }: Partial<Rebuilding> = found ? rebuildingOfExport(found) : {};
+  capture.hindrance ??= hindrance;
+  return recipe && { code: rebuiltFunction(fn, recipe, entry) };
+}
+
+function planOfFunction(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan { // hot: per function
+  if (options.isValue && hasProperties(fn)) throw refuseProperties(fn);
+  const draft = draftBody(fn, options);
+  const variables = outerVariablesOf(fn, draft);
+  if (variables === undefined) return { code: finishedBody(fn, draft, options) };
+  const imported = hasGlobals(variables) ? undefined : planOfExport(fn, options, capture);
+  return imported ?? planWith(fn, variables, options, capture);
+}
+
+function planOfClass(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan {
+  const isValue = options.asClass === "itself";
+  // Even a self-contained class is imported as a value, so that it is the class that its module's code uses.
+  const imported = isValue ? planOfExport(fn, options, capture) : undefined;
+  if (imported !== undefined) return imported;
+  const { obstacle, isLikely } = isValue ? exportOf(fn) : {};
+  if (isLikely) {
+    throw refuse(nameOf(fn), `its module can't be used: ${obstacle}`, "move it to a module of its own");
+  }
+  if (Object.keys(fn.prototype).length > 0) throw refuseProperties(fn);
+  const draft = draftBody(fn, options);
+  const isSelfContained = !usesOuterValues(fn, draft);
+  if (isSelfContained && !hasStatics(fn)) return { code: finishedBody(fn, draft, options) };
+  const exported = isValue ? undefined : planOfExport(fn, options, capture);
+  if (exported !== undefined) return exported;
+  const { recipe } = (hasStatics(fn) && rebuildingOfSource(fn)) || {};
+  if (recipe?.configuration.length === 0 && isSelfContained) {
+    return { code: finishedBody(fn, draft, options) };
+  }
+  if (recipe !== undefined && (recipe.hasCache || !isCopyable({ ...fn }))) {
+    return { code: rebuiltFunction(fn, recipe, options.entry) };
+  }
+  return planOfCopy(fn, capture);
 }
 
 /** Whether an error is about a replaced global, whose source is in the program, but not in a module's body. */
@@ -214,13 +260,6 @@ function lacksReplacement({ body }: NamedFunctionBody, error: Error): boolean {
   const replacement = replacements.get(error) as AnyFunction;
   return typeof replacement === "function" && isInProgram(replacement) &&
     !new TextDecoder().decode(body).includes(textOf(replacement));
-}
-
-/** A function with outer variables is planned at each `submit`, but searched for only at the first. */
-function searchOnce(fn: AnyFunction): ExportSearch {
-  const search = searches.get(fn) ?? findExport(fn);
-  if (search.body === undefined) searches.set(fn, search);
-  return search;
 }
 
 function planWith(
@@ -237,7 +276,7 @@ function planWith(
     fn,
     code,
     variables,
-    capture.origins ??= { imports: new Map(), variables: new Map() },
+    capture.origins ??= { imports: new Map(), hindrances: new Map(), copies: [] },
   );
   return { code, captures: Object.fromEntries([...others, ...values]) };
 }
@@ -257,44 +296,28 @@ function usesOuterValues(fn: AnyFunction, draft: NamedFunctionBody): boolean {
 }
 
 /** Plans a class with its outer variables, its parent and the current values of its static fields. */
-function planOfClass(fn: AnyFunction, capture: Capture): Plan {
-  if (Object.keys(fn.prototype).length > 0) throw refuseProperties(fn);
-  const options = { entry: capture.entry, asClass: "bare" } as const;
+function planOfCopy(
+  fn: AnyFunction,
+  capture: Capture,
+  given: readonly string[] = [],
+  explicit: readonly (readonly [string, unknown])[] = [],
+): Plan {
+  const options = { entry: capture.entry, given, asClass: "bare" } as const;
   const parent: unknown = Object.getPrototypeOf(fn);
   // These names can't be those of variables.
   const parts = [["extends", parent === Function.prototype ? undefined : parent], ["static", {
     ...fn,
   }]] as const;
-  return planWith(fn, outerVariablesOf(fn, draftBody(fn, options)) ?? new Map(), options, capture, parts);
-}
-
-/**
- * Prefers the export even for a self-contained class, so that it is the class that its module's code uses.
- */
-function exportOrClass(fn: AnyFunction, capture: Capture, hasStatics: boolean): Plan {
-  const { body, isExported, obstacle, state } = searchOnce(fn);
-  if (body !== undefined) return { code: body };
-  if (state !== undefined) throw refuse(nameOf(fn), state.why, state.whatToDo);
-  if (isExported !== undefined) {
-    throw refuse(nameOf(fn), `its module can't be used: ${obstacle}`, "move it to a module of its own");
-  }
-  if (!isClass(fn)) throw refuseProperties(fn);
-  const options = { entry: capture.entry, asClass: "itself" } as const;
-  const draft = draftBody(fn, options);
-  if (hasStatics || usesOuterValues(fn, draft)) return planOfClass(fn, capture);
-  const code = finishedBody(fn, draft, options);
-  const parsed = parseFunction(textOf(fn));
-  const declared = parsed && declaredStatics(parsed.node);
-  if (declared !== undefined && hasProperties(fn, declared)) throw refuseProperties(fn);
-  return { code };
+  return planWith(fn, outerVariablesOf(fn, draftBody(fn, options)) ?? new Map(), options, capture, [
+    ...explicit,
+    ...parts,
+  ]);
 }
 
 /** Returns a body for a function or class that every thread has; undefined for any other. */
 function globalBody(fn: AnyFunction): NamedFunctionBody | undefined {
   const { name } = fn;
-  const owner = OWNERS.find((owner) =>
-    (owner !== "globalThis" || THREAD_GLOBALS.has(name)) && Reflect.get(globalThis, owner)?.[name] === fn
-  );
+  const owner = globalOwnerOf(fn);
   if (owner === undefined) return undefined;
   const body = encodeMsgpack({ kind: "source", name, source: `() => ${owner}.${name}`, returns: "class" });
   return { hash: bodyHash(body), body, name };
@@ -312,13 +335,9 @@ function checkNested(fn: AnyFunction): void {
   if (hasProperties(fn)) throw refuseProperties(fn);
 }
 
-/**
- * Whether user code has assigned properties to a function or to its prototype.
- *
- * @param declared The properties that the function's source creates.
- */
-function hasProperties(fn: AnyFunction, declared: readonly string[] = []): boolean {
-  return Object.keys(fn).some((key) => !declared.includes(key)) || Object.keys(fn.prototype ?? {}).length > 0;
+/** Whether user code has assigned properties to a function or to its prototype. */
+function hasProperties(fn: AnyFunction): boolean {
+  return Object.keys(fn).length > 0 || Object.keys(fn.prototype ?? {}).length > 0;
 }
 
 function refuseProperties(fn: AnyFunction): FunctionSourceError {

@@ -85,6 +85,12 @@ export function refuse(name: string, why: string, whatToDo: string, cause?: unkn
   );
 }
 
+/** Why a function must not read `Deno.args`, and what to do. */
+export const COMMAND_LINE = {
+  why: "it reads the command line, and a worker has another one",
+  whatToDo: "read that in the program, and pass the values as arguments",
+} as const;
+
 /** Returns the error for a function that has no source. */
 export function refuseNative(name: string): FunctionSourceError {
   if (name.startsWith("bound ")) {

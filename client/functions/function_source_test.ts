@@ -111,7 +111,7 @@ Deno.test("functionBody ships arrow functions, functions, methods and asynchrono
 });
 
 Deno.test("functionBody names a free variable, its line, and what to do", WITHOUT_SYS, () => {
-  const offset = 1;
+  const offset = Math.random();
   const error = refusal((x: number) => {
     const twice = x * 2;
     return twice + offset;
@@ -119,21 +119,22 @@ Deno.test("functionBody names a free variable, its line, and what to do", WITHOU
   assertEquals(error.variable, "offset");
   assertEquals(error.line, 3);
   assertEquals(
-    error.message.replace(/\. Submitted at .*/, "").split("\n"),
+    error.message.replace(/\. Submitted at .*| at file:[^)]*/g, "").split("\n"),
     [
       'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it. ' +
       "With --allow-sys, outer variables are sent automatically",
+      'Workers can\'t rebuild it: it needs "offset", which would be another value in each thread (`Math.random()`).',
       "Pass the values as arguments, or send them with the function:",
       "  closure({ offset }, …)",
-      "Or export it from a file other than the main one, move what it uses there, and import it:",
-      '  import { task } from "./tasks.ts";',
     ],
   );
   assert(error instanceof TypeError);
 });
 
 Deno.test("functionBody says how a function can call itself", WITHOUT_SYS, () => {
-  const factorial = (n: number): number => n < 2 ? 1 : n * factorial(n - 1);
+  const factorial = of(
+    "(() => { const factorial = (n) => n < 2 ? 1 : n * factorial(n - 1); return factorial })()",
+  );
   const { message } = assertThrows(() => functionBody(factorial), FunctionSourceError);
   assertStringIncludes(message, 'If that is the function itself, write "function factorial(…) {…}"');
   functionBody(function factorial(n: number): number {
@@ -242,7 +243,10 @@ Deno.test("functionBody finds variables from the enclosing scope", async (t) => 
 });
 
 Deno.test("functionBody refuses import.meta and super", () => {
-  assertEquals(refusal(() => import.meta.url).variable, "import.meta");
+  assertEquals(
+    refusal(((path: string) => () => new URL(path, import.meta.url))("a")).variable,
+    "import.meta",
+  );
   const object = {
     method() {
       return super.toString();
@@ -257,7 +261,6 @@ Deno.test("functionBody refuses functions that have no source or can't run elsew
     move(by: number) {
       return this.#x + by;
     }
-    static xOf = (point: Point) => point.#x;
   }
   const accessor = Object.getOwnPropertyDescriptor({
     get x() {
@@ -269,7 +272,6 @@ Deno.test("functionBody refuses functions that have no source or can't run elsew
     [((x: number) => x).bind(null), "a bound function has no source"],
     [Point as unknown as AnyFunction, "it is a class"],
     [new Point().move, "it uses #x, which only its class has"],
-    [Point.xOf, "it uses #x, which only its class has; submit a function that takes the value"],
     [function* () { yield 1; }, "it is a generator"], // deno-fmt-ignore-line
     [async function* () { yield await Promise.resolve(1); }, "it is a generator"], // deno-fmt-ignore-line
     [{ *steps() { yield 1; } }.steps, "it is a generator"], // deno-fmt-ignore-line
@@ -361,28 +363,6 @@ Deno.test("functionBody refuses a function that reads a property assigned to it"
   ) {
     functionBody(Object.assign(of(`function f(x) { return ${body} }`), { by: 3 }));
   }
-});
-
-Deno.test("makerOf refuses a class that reads a static property assigned to it", () => {
-  for (
-    const use of [
-      "C.by",
-      "this.constructor.by",
-      "C[this.key]",
-      "(({ by } = C) => by)()",
-      "1 } static g() { return this.by",
-    ]
-  ) {
-    const made = (more: string) => of(`class C { ${more} get() { return ${use} } }`);
-    assertThrows(() => makerOf(Object.assign(made(""), { by: 3 })), FunctionSourceError, 'its property "by"');
-    for (const more of ["static by = 3;", "static by() {}", "static { this.by = 3 }"]) makerOf(made(more));
-  }
-});
-
-Deno.test("makerOf notices a static property that a class got after its first use", () => {
-  const type = of("class C { static other = 1; get() { return C.by } }");
-  assertStrictEquals(makerOf(type), makerOf(type));
-  assertThrows(() => makerOf(Object.assign(type, { by: 3 })), FunctionSourceError, 'its property "by"');
 });
 
 Deno.test("makerOf refuses an invalid class on every call", () => {

@@ -26,15 +26,16 @@ const graphs = new Map<string, ModuleGraph | undefined>();
  * @throws {TypeError} If the version of a package can't be determined.
  */
 export function graphOfImport(url: string): ModuleGraph | undefined {
-  if (!graphs.has(url)) graphs.set(url, uploadIfPossible(url));
+  if (!graphs.has(url)) graphs.set(url, uploadedGraph(url));
   return graphs.get(url);
 }
 
-function uploadIfPossible(url: string): ModuleGraph | undefined {
+/** Like {@linkcode graphOfImport}, but reads the files at each call. `slices` stand in for some of them. */
+export function uploadedGraph(url: string, slices?: ReadonlyMap<string, string>): ModuleGraph | undefined {
   try {
-    return readModuleGraph(url, undefined, true);
+    return readModuleGraph(url, undefined, true, slices);
   } catch {
-    return readModuleGraph(url); // throws again if the upload was not the problem
+    return readModuleGraph(url, undefined, false, slices); // throws again if the upload was not the problem
   }
 }
 

@@ -3,13 +3,13 @@
 import { isModuleNamespaceObject } from "node:util/types";
 import { isChangeOf } from "../../analysis/functions/outer_uses.ts";
 import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
-import { originOf } from "./captured_imports.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
-import type { Variable } from "./program/module_outline.ts";
 import { GLOBAL_OBJECTS, isAdded, isCache, isReplaced } from "./program_globals.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
+import type { Hindrance } from "./rebuilt_bodies.ts";
+import { originOf, type OuterName, type User } from "./value_origins.ts";
 
 /**
  * Number of functions with one source whose scopes are read only to see if they shadow a global. A function
@@ -34,10 +34,12 @@ export type OuterVariables = ReadonlyMap<string, { readonly scope: Scope; readon
 
 /** Where the objects among captured values come from. */
 export interface Origins {
-  /** Those that workers must import, with their bodies. */
+  /** Those that workers import or rebuild, with their bodies. */
   readonly imports: Map<unknown, NamedFunctionBody>;
-  /** Others, with the top-level variable that holds each. */
-  readonly variables: Map<unknown, Variable>;
+  /** Why others are not rebuilt, by value, and by the name of their variable. */
+  readonly hindrances: Map<unknown, Hindrance>;
+  /** The variables that are copied. */
+  readonly copies: (readonly [fn: AnyFunction, user: User, variable: OuterName, value: unknown])[];
 }
 
 /** The scope of the globals that the program has added. */
@@ -163,20 +165,25 @@ export function valuesOf(
   origins: Origins,
 ): [name: string, value: unknown][] {
   const text = textOf(fn);
+  const user = { name: code.name, text };
   const { changes = [], reads } = code.uses ?? {};
   return Array.from(variables, ([name, { scope, start }]) => {
-    const isImported = (value: unknown, member?: string) => {
-      if (Object(value) !== value) return false;
+    const sent = (value: unknown, member?: string) => {
       const neighbours = scope.isModule ? Object.keys(scope.variables) : undefined;
       const outer = { name, start, neighbours, ...member !== undefined && { member } };
-      const { body, variable } = originOf({ name: code.name, text }, outer, value);
-      if (body !== undefined) origins.imports.set(value, body);
-      else if (variable !== undefined && typeof value === "object") origins.variables.set(value, variable);
-      return body !== undefined;
+      const { body, hindrance } = originOf(user, outer, value);
+      if (hindrance !== undefined) origins.hindrances.set(name, hindrance).set(value, hindrance);
+      if (body === undefined) origins.copies.push([fn, user, outer, value]);
+      // Only an object can be a link, so a new one stands for a primitive.
+      const link = body === undefined || Object(value) === value ? value : {};
+      if (body !== undefined) origins.imports.set(link, body);
+      return link;
     };
-    const value = valueIn(scope, name, code);
-    const isHolder = globalHolders.has(Object(value));
-    if (!isHolder && isImported(value)) return [name, value];
+    const isHolder = globalHolders.has(Object(valueIn(scope, name, code)));
+    const value = isHolder || scope === GLOBALS
+      ? valueIn(scope, name, code)
+      : sent(valueIn(scope, name, code));
+    if (origins.imports.has(value)) return [name, value];
     const change = changes.find((change) =>
       change.variable === name && (!isHolder || Object.hasOwn(value as object, change.path[0] ?? "")) &&
       isChangeOf(value, change)
@@ -188,7 +195,7 @@ export function valuesOf(
           shown(`"${name}"`, place)
         }, but each ` +
           "task has its own copy of that variable; return the new data instead, or change a copy that the " +
-          "function makes. For a cache, export the function from a module that has the variable",
+          "function makes",
         place,
       );
     }
@@ -198,7 +205,9 @@ export function valuesOf(
       ? undefined
       : Array.from(properties, ([key]) => key);
     const exports = value as Readonly<Record<string, unknown>>;
-    for (const key of used ?? []) isImported(exports[key], key);
-    return [name, used === undefined ? value : Object.fromEntries(used.map((key) => [key, exports[key]]))];
+    return [
+      name,
+      used === undefined ? value : Object.fromEntries(used.map((key) => [key, sent(exports[key], key)])),
+    ];
   });
 }

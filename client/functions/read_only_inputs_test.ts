@@ -16,7 +16,7 @@ Deno.test("readOnly returns a marked function, and leaves the original unchanged
 
 Deno.test("readOnly refuses what can't be submitted", WITHOUT_SYS, () => {
   assertThrows(() => readOnly([] as never), TypeError, "needs a function, not Array");
-  assertThrows(() => readOnly(() => size([])), FunctionSourceError, '"size"');
+  for (const n of [1]) assertThrows(() => readOnly(() => n), FunctionSourceError, '"n"');
 });
 
 Deno.test("readOnly of a delayed function suggests delayed(readOnly(fn))", () => {

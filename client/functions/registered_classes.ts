@@ -23,7 +23,6 @@ import {
   withAdoption,
 } from "../../protocol/values/clone/value_types.ts";
 import { callingFiles } from "./program/call_sites.ts";
-import { hasChangedSetting } from "./changed_classes.ts";
 import { registeredBodies } from "./closure_body.ts";
 import { noteHome } from "./exported_functions.ts";
 import { FunctionSourceError } from "./function_refusals.ts";
@@ -202,8 +201,7 @@ export function currentClasses(isFresh = false): Classes | undefined { // hot: p
   const inherited = taskClasses()?.field;
   if (inherited !== undefined) return { bytes: inherited };
   if (registered.size === 0 || (isFresh && field !== undefined)) return field;
-  const isChanged = registered.values().some(([type]) => hasChangedSetting(type as AnyFunction));
-  if (field?.hasValues === false && !isChanged) return field;
+  if (field?.hasValues === false) return field;
   let made: ReturnType<typeof serialized>;
   try {
     isSerializing = true;

@@ -3,13 +3,10 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../runtime/options/options.ts";
-import { refuse } from "./function_refusals.ts";
 import { moduleBody } from "./module_body.ts";
 import { adviceFor, exactPackage } from "./modules/package_versions.ts";
 import { registerBody } from "./known_bodies.ts";
 import { type ModuleGraph, readModuleGraph } from "./modules/module_graph.ts";
-import { findUnseenState } from "./program/module_state.ts";
-import { forgetIfChanged } from "./program/program_files.ts";
 
 /** Schemes that a worker can import from. */
 const SCHEMES: ReadonlySet<string> = new Set(["file:", "https:", "http:", "npm:", "jsr:", "node:", "data:"]);
@@ -40,7 +37,8 @@ export type RemoteModule<M> = {
 /**
  * Returns the functions of the module at `url`, for `submit` and `map`. Each worker imports the module
  * itself, once per thread, so the functions can use everything that the module declares and imports. The
- * client does not load the module.
+ * client does not load the module, and does not check its state: each thread has its own instance, with its
+ * own counters, random numbers and command line.
  *
  * A `file:` URL must lead to the same file on all workers, unless the module is uploaded. The module's
  * version is fixed by this call: the source of the module, and of all local modules that it imports, is part
@@ -111,9 +109,6 @@ function absoluteUrl(url: string | URL): string {
   return exact;
 }
 
-/** For each export: the hash of its latest body that was found to read no state of the program. */
-const checked = new Map<string, string>();
-
 /** Returns a placeholder for an export. Only the module's URL and the export's name are sent. */
 function remoteFunction(
   url: string,
@@ -130,15 +125,6 @@ function remoteFunction(
     );
   };
   Object.defineProperty(fn, "name", { value: body.name });
-  const id = `${url} ${name}`;
-  registerBody(fn, () => { // hot: per task
-    if (checked.get(id) === body.hash) return body;
-    const files = Object.keys(graph?.files ?? {});
-    forgetIfChanged(files);
-    const state = findUnseenState(url, name, files);
-    if (state !== undefined) throw refuse(body.name, state.why, state.whatToDo);
-    checked.set(id, body.hash);
-    return body;
-  });
+  registerBody(fn, body);
   return fn;
 }

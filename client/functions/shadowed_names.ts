@@ -59,11 +59,11 @@ function globalsOf(program: Program): ReadonlySet<number> {
 
 /** Whether a file imports under `name` what a task has under that name anyway. */
 function importsTheGlobal({ url }: ProgramFile, name: string): boolean {
-  const imported = outlineOf(url)?.importOf(name);
-  if (imported === undefined) return false;
-  if (TASK_NAMES.has(name)) return imported.name === name;
-  const module: unknown = process.getBuiltinModule(imported.url);
-  const isWhole = imported.name === undefined || imported.name === "default";
+  const [from, exported] = outlineOf(url)?.imports.get(name) ?? [];
+  if (from === undefined) return false;
+  if (TASK_NAMES.has(name)) return exported === name;
+  const module: unknown = process.getBuiltinModule(from);
+  const isWhole = exported === undefined || exported === "default";
   return module !== undefined &&
-    (isWhole ? module : Object(module)[imported.name]) === Reflect.get(globalThis, name);
+    (isWhole ? module : Object(module)[exported]) === Reflect.get(globalThis, name);
 }

@@ -4,17 +4,17 @@ import type { AnyNode } from "acorn";
 import { programUrl } from "../../runtime/modules/local_files.ts";
 import { shortName } from "../../internal/short_names.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import { findStaticProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
+import type { PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
 import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
-import { findChangedField, findReplacedMethod } from "./changed_classes.ts";
+import { findReplacedMethod } from "./changed_classes.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
 import { NAMELESS, withLabel } from "./function_labels.ts";
 import type { CapturedObjects } from "./shared_objects.ts";
 import { refuse } from "./function_refusals.ts";
+import type { Recipe } from "./state/state_rule.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
 import { writesOf } from "../../analysis/functions/assignment_targets.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
@@ -43,6 +43,8 @@ export interface NamedFunctionBody extends FunctionBody, SourceAnalysis {
   readonly before?: number | undefined;
   /** Whether the body has values of outer variables that were read from scopes. */
   readonly isAutomatic?: boolean | undefined;
+  /** For a body that rebuilds or imports something: what that needs. */
+  readonly recipe?: Recipe | undefined;
   /** The outer variable that seems to have the most data, if the values are large. */
   readonly largest?: string | undefined;
 }
@@ -103,16 +105,17 @@ export function finishedBody(
   options: SourceOptions,
 ): NamedFunctionBody {
   const { entry, later = queueMicrotask, asClass } = options;
-  const change = asClass && findChange(fn, asClass);
+  const change = asClass && findReplacedMethod(fn, textOf(fn));
   if (change !== undefined) {
     throw refuse(
       draft.name,
-      `the program has changed its ${change}, but only the source of the class is sent`,
+      `the program has changed its method "${change}", but only the source of the class is sent`,
       "pass the value as an argument, or export the class from a module that makes the change, and import it",
     );
   }
-  if (asClass === "itself" || asClass === "maker") checkStatics(fn);
-  else if (draft.usesProperty !== undefined) checkProperties(fn, draft.usesProperty);
+  if (asClass !== "itself" && asClass !== "maker" && draft.usesProperty !== undefined) {
+    checkProperties(fn, draft.usesProperty);
+  }
   if (draft.strictDifference !== undefined && isSloppy(fn)) {
     throw refuse(
       draft.name,
@@ -138,7 +141,7 @@ function withImports(
   const byCaller = resolved.get(plain) ?? new Map<string, NamedFunctionBody>();
   let made = byCaller.get(caller);
   if (made === undefined) {
-    const specifiers = resolveImports(imports, text, caller);
+    const specifiers = resolveImports(imports, plain.name, text, caller);
     made = specifiers.length === 0 ? plain : withFields(plain, { specifiers });
     resolved.set(plain, byCaller.set(caller, made));
   }
@@ -247,33 +250,7 @@ function isSloppy(fn: AnyFunction): boolean {
   }
 }
 
-/**
- * Names a member of a class that a worker would get in another state, if the class were sent in this form.
- */
-export function findChange(fn: AnyFunction, asClass: keyof typeof CLASS_WRAPPERS): string | undefined {
-  const method = findReplacedMethod(fn, textOf(fn));
-  if (method !== undefined) return `method "${method}"`;
-  // A registered class is sent with every task, so a mere counter of its instances would fail them all.
-  const isRegistered = asClass === "itself" && classWithPrototype(fn.prototype) !== undefined;
-  const field = asClass === "bare" || isRegistered ? undefined : findChangedField(fn, textOf(fn));
-  return field && `static field "${field}"`;
-}
-
-/** For each class with static properties: the test whether its source depends on one that was assigned. */
-const staticTests = new WeakMap<AnyFunction, PropertyTest>();
-
-/** Refuses a class that reads a static property which user code assigned to it. */
-function checkStatics(fn: AnyFunction): void {
-  if (Object.keys(fn).length === 0) return; // saves parsing most classes again
-  let isUsed = staticTests.get(fn);
-  if (isUsed === undefined) {
-    const parsed = parseFunction(textOf(fn));
-    staticTests.set(fn, isUsed = (parsed && findStaticProperties(parsed.node)) ?? (() => false));
-  }
-  checkProperties(fn, isUsed);
-}
-
-const CURE = "export the class from a module, and import it";
+const CURE = "keep that in a public static field, or pass it as an argument";
 
 /**
  * Returns a class's source without what runs when the class is defined: its `extends` clause and its static

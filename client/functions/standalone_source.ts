@@ -4,6 +4,7 @@
  */
 
 import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";
+import { findCommandLine } from "../../analysis/functions/command_line.ts";
 import { findDependencies, type NameUse } from "../../analysis/functions/free_variables.ts";
 import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { type Change, findChanges } from "../../analysis/functions/outer_uses.ts";
@@ -17,7 +18,15 @@ import type { Sharing } from "../../protocol/messages/functions/input_access_mod
 import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
-import { placeIn, refusal, refuse, refuseBound, refuseNative, shown } from "./function_refusals.ts";
+import {
+  COMMAND_LINE,
+  placeIn,
+  refusal,
+  refuse,
+  refuseBound,
+  refuseNative,
+  shown,
+} from "./function_refusals.ts";
 import {
   adviceForCompiled,
   isCompiledImport,
@@ -129,6 +138,7 @@ export function standaloneSource(
   const hasThis = isValue && node.type !== "ArrowFunctionExpression";
   const use = bound.find(({ name }) => !(hasThis && name === "this"));
   if (use !== undefined) throw refuseBound(name, placeOf(use));
+  if (findCommandLine(node) !== undefined) throw refuse(name, COMMAND_LINE.why, COMMAND_LINE.whatToDo);
   const used = new Set([...free, ...tested].map((use) => use.name));
   const captured = [...given.filter((name) => used.has(name) && !TASK_NAMES.has(name)), ...found].sort();
   const isGlobal = ({ name }: NameUse) => THREAD_GLOBALS.has(name) || TASK_NAMES.has(name);

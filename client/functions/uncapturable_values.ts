@@ -8,9 +8,14 @@ import process from "node:process";
 import { inspect } from "node:util";
 import { isProxy } from "node:util/types";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
+import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
+import { encodeClone } from "../../protocol/values/clone/encode.ts";
 import type { Rejection } from "../../protocol/values/clone/format.ts";
 import { parseFunction } from "../../analysis/functions/parse_function.ts";
 import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
+import { globalOwnerOf } from "./executor_global_names.ts";
+import { isFuture, isSubstituted } from "./known_bodies.ts";
+import { isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
 import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
 
@@ -55,6 +60,32 @@ export function whyNotCaptured(object: object): Rejection | undefined { // hot: 
 /** Whether an object gives the environment variables of this process. */
 export function isEnvironment(object: object): boolean {
   return object === process.env || object === globalThis.Deno?.env;
+}
+
+/**
+ * Whether all parts of a value are data, or functions that are sent on their own. A secret counts too: it must
+ * be refused, and not be sent as source.
+ */
+export function isCopyable(value: unknown): boolean {
+  const linkOf = (object: object) => {
+    if (typeof object !== "function") {
+      if (!Array.isArray(object) && !ArrayBuffer.isView(object) && hasGetter(object)) return PROXY;
+      const rejection = isFuture(object) || isActor(object) ? KEY : whyNotCaptured(object);
+      return rejection === KEY || rejection === ENVIRONMENT ? { index: 0 } : rejection;
+    }
+    const fn = object as AnyFunction;
+    return isSubstituted(fn) || globalOwnerOf(fn) !== undefined || isInProgram(fn) ? { index: 0 } : PROXY;
+  };
+  try {
+    encodeClone(value, "value", { linkOf });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function hasGetter(object: object): boolean {
+  return Object.keys(object).some((key) => getterOf.call(object, key) !== undefined);
 }
 
 /** Whether a getter's value depends only on its object. */

@@ -74,6 +74,17 @@ export function withShiftedMap(
   return withMap(changed, { ...map, mappings: lines.join(";") });
 }
 
+/**
+ * Returns a part of the module `code` with the source map of that, if it has one. The map loses the text of
+ * the sources, which would give away the other parts.
+ */
+export function withMapOf(part: string, code: string, url: string): string {
+  const map = mapOf(code, url);
+  if (map === undefined) return part;
+  const sources = map.sources.map((source) => source === COMPILED ? url : source);
+  return withMap(part, { version: 3, sources, names: [], mappings: map.mappings });
+}
+
 /** Returns the offset of the comment at the end of a module that names its source map; else its length. */
 function commentIn(code: string): number {
   const at = code.lastIndexOf(COMMENT);

@@ -157,8 +157,9 @@ Deno.test("A value that can't be sent, or is secret, is refused by its path and 
     get now() {
       return Date.now();
     },
+    seed: Math.random(),
   };
-  const counts = new Proxy({}, { get: () => 0 });
+  const counts = new Proxy({ seed: Math.random() }, { get: () => 0 });
   const uses = {
     "app.links": () => app,
     env: () => env,
@@ -183,14 +184,24 @@ Deno.test("The warning about a large function names its largest variable", async
   assert(log.lines.some((line) => line.includes('"pixels"')), log.lines.join("\n"));
 });
 
-Deno.test("Without the permission, a refusal names the flag and closure", WITHOUT_SYS, async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
-  const { client } = cluster;
-  const { message } = assertThrows(() => client.submit(gross, 1), FunctionSourceError, "--allow-sys");
-  assert(message.includes("closure({ VAT }, gross)"), message);
-  assertThrows(() => client.submit(() => setTimeout(1)), FunctionSourceError, '"setTimeout"');
-  assertEquals(await client.submit(() => typeof process.pid).result(), "number");
-});
+Deno.test(
+  "Without the permission, constants are rebuilt, and a refusal names the flag",
+  WITHOUT_SYS,
+  async () => {
+    await using cluster = await startCluster({ nWorkers: 1 });
+    const { client } = cluster;
+    const parseFloat = times(Math.random());
+    const { message } = assertThrows(
+      () => client.submit(() => parseFloat(1)),
+      FunctionSourceError,
+      "--allow-sys",
+    );
+    assert(message.includes("closure({ parseFloat }, "), message);
+    assertEquals(await client.submit(gross, 4).result(), 5);
+    assertEquals(await client.submit(() => setTimeout(1, "imported")).result(), "imported");
+    assertEquals(await client.submit(() => typeof process.pid).result(), "number");
+  },
+);
 
 Deno.test("An error keeps a class that the task captures, or that is given to registerClass", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

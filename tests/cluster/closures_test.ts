@@ -124,7 +124,7 @@ Deno.test("Closures and imported functions run on workers", WITHOUT_SYS, async (
 
 Deno.test("closure refuses what would not work as it does locally", WITHOUT_SYS, () => {
   let count = 0;
-  const other = 1;
+  const other = Math.random();
   assertThrows(() => closure({ count }, () => count++), FunctionSourceError, 'it assigns to "count"');
   assertThrows(
     () => closure({ count }, () => count + other),
@@ -133,26 +133,20 @@ Deno.test("closure refuses what would not work as it does locally", WITHOUT_SYS,
   );
   const helper = () => other;
   assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError, "closure({ other }, helper)");
-  const tagged = Object.assign(() => 1, { tag: 2 });
+  const tagged = Object.assign(() => 1, { tag: other });
   assertThrows(() => closure({ tagged }, () => tagged.tag), FunctionSourceError, "it has properties");
   const data = { weak: new WeakMap() };
   assertThrows(() => closure({ data }, () => data), SerializationError, '"closure.data.weak"');
   assertThrows(() => closure([] as never, () => 1), TypeError, "must be a plain object");
 });
 
-Deno.test("closure refuses a class with properties that its source lacks", () => {
-  class Declared {
-    static rate = 1;
-  }
-  closure({ Declared }, () => Declared.rate);
-  const Assigned = Object.assign(class {}, { rate: 5 });
-  assertThrows(() => closure({ Assigned }, () => Assigned.rate), FunctionSourceError, "it has properties");
+Deno.test("closure refuses a class whose prototype has properties that its source lacks", () => {
   class Mixed {}
-  Object.assign(Mixed.prototype, { rate: 5 });
+  Object.assign(Mixed.prototype, { rate: Math.random() });
   assertThrows(() => closure({ Mixed }, () => new Mixed()), FunctionSourceError, "it has properties");
 });
 
-Deno.test("A class is refused if its source lacks a change that the program has made to it", async () => {
+Deno.test("A class has the static fields that the program gave it, and is refused with a replaced method", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const define = () =>
@@ -161,43 +155,33 @@ Deno.test("A class is refused if its source lacks a change that the program has 
       static limits = { known: new Map<string, number>(), steps: [1, 2] };
       static started = Date.now();
       get() {
-        return ++Tax.rate;
+        return Tax.rate + Tax.limits.known.size;
       }
     };
-  using unchanged = await client.actor(define());
-  assertEquals([await unchanged.get(), await unchanged.get()], [0, 1]);
-
-  const changes: Record<string, (Tax: ReturnType<typeof define>) => unknown> = {
-    'static field "rate"': (Tax) => Tax.rate = 5,
-    'static field "limits"': (Tax) => Tax.limits.known.set("a", 1),
-    'method "get"': (Tax) => Tax.prototype.get = () => 5,
-  };
-  for (const [what, change] of Object.entries(changes)) {
-    const Tax = define();
-    const withClosure = () => closure({ Tax }, () => new Tax().get());
-    withClosure();
-    change(Tax);
-    assertThrows(withClosure, FunctionSourceError, what);
-    await assertRejects(async () => await client.actor(Tax), FunctionSourceError, what);
-  }
+  const Tax = define();
+  const withClosure = closure({ Tax }, () => new Tax().get());
+  Tax.rate = 5;
+  Tax.limits.known.set("a", 1);
+  using actor = await client.actor(Tax);
+  assertEquals([await actor.get(), await client.submit(withClosure).result()], [6, 6]);
 
   const Captured = define();
   Captured.prototype.get = () => 5;
+  await assertRejects(async () => await client.actor(Captured), FunctionSourceError, 'method "get"');
   assertThrows(() => client.submit(() => new Captured().get()), FunctionSourceError, 'method "get"');
 });
 
-Deno.test("A registered class has its current settings, and may count and list its instances", async () => {
+Deno.test("A registered class has its current settings, and the program may count its instances", async () => {
   using folder = new Folder();
   const main = folder.file(
     "main.ts",
     `import { Client, registerClass } from "${import.meta.resolve("../../mod.ts")}";
     class Ticket {
       static count = 0;
-      static all = new Map();
-      constructor(id = Ticket.count + 1) { Ticket.count++; Ticket.all.set(this.id = id, this); }
+      constructor(id = Ticket.count + 1) { Ticket.count++; this.id = id; }
     }
     class Tax { static rate = 1; net = 2; get due() { return this.net * Tax.rate; } }
-    registerClass(Ticket, { encode: ({ id }) => id, decode: (id, Ticket) => new Ticket(id) });
+    registerClass(Ticket);
     registerClass(Tax);
     await using client = await Client.connect();
     for (const rate of [1, 5, 1]) {
@@ -217,7 +201,7 @@ Deno.test(
   "The refusal of a function among the values of a closure names the user's file",
   WITHOUT_SYS,
   () => {
-    const other = 1;
+    const other = Math.random();
     const helper = () => other;
     const { message } = assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError);
     assertStringIncludes(message, `Submitted at ${import.meta.url}:`);

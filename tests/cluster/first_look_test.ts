@@ -91,7 +91,7 @@ Deno.test(
   WITHOUT_SYS,
   async () => {
     await using client = await Client.connect(undefined, { security: {} });
-    const factor = 2;
+    const factor = Math.random();
     const times = (x: number) => x * factor;
     class Counter {
       count = factor;

@@ -1,6 +1,6 @@
 /**
- * An imported function gives the result of a local call or is refused, whatever the program has done to its
- * module. Each case has a module and a caller of its own, in one program.
+ * A function gives the result of a local call or is refused, whatever state it reaches. Each case has files of
+ * its own, and all run in one program.
  */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
@@ -8,128 +8,147 @@ import { fileURLToPath } from "node:url";
 import { Scheduler, Worker } from "../../mod.ts";
 import { Folder } from "../support/files/files.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
+import {
+  CHANGED_BY_PROGRAM,
+  CHANGED_BY_TASKS,
+  REBUILT,
+  type StateCase,
+} from "../support/programs/state_cases.ts";
 
 const MOD = import.meta.resolve("../../mod.ts");
 const CONFIG = ["--no-lock", "--config", fileURLToPath(new URL("../../deno.json", import.meta.url))];
 
-/** A module that exports `task`, what the program does with it as `m`, and the reason for a refusal. */
-type Case = readonly [module: string, program?: string, refusal?: string];
+/** Runs a program on a worker with two threads, and returns the JSON that it prints. */
+async function outputOf(main: string, flags: readonly string[]) {
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 2 });
+  const args = ["--allow-net", "--allow-read", ...flags, main, scheduler.address, "42"];
+  const { stdout, stderr } = await runToEnd({
+    command: [Deno.execPath(), "run", "--quiet", ...CONFIG, ...args],
+  });
+  return JSON.parse(stdout || JSON.stringify({ stderr }));
+}
 
-const CASES: Readonly<Record<string, Case>> = {
-  setter: [
-    "let vat = 0; export const set = (x) => { vat = x; }; export const task = () => vat;",
-    "m.set(2)",
-    '"vat"',
-  ],
-  property: ["export const o = { a: 1 }; export const task = () => o.a;", "m.o.a = 2", '"o.a"'],
-  alias: [
-    "export const o = { a: { b: 1 } }; export const task = () => o.a.b;",
-    "const { a } = m.o; a.b++",
-    '"o.a.b"',
-  ],
-  table: [
-    "const t = new Map(); export function add(k) { t.set(k, 1); } const size = () => t.size; export const task = () => size();",
-    "['a', 'b'].forEach((k) => m.add(k))",
-    '"t"',
-  ],
-  reassigned: [
-    "const by = (n) => () => n; export let task = by(1); export function use(n) { task = by(n); }",
-    "m.use(2)",
-    '"task"',
-  ],
-  parameter: [
-    "export const o = { a: 1 }; export const task = () => o.a;",
-    "function configure(target) { target.a = 2; } configure(m.o)",
-    '"o.a"',
-  ],
-  nestedParameters: [
-    `const o = { t: new Map() }; const put = (map, k) => map.set(k, 1); const fill = ({ t }, k) => put(t, k);
-    export function add(k) { fill(o, k); } export const task = () => o.t.size;`,
-    "m.add('a')",
-    '"o.t"',
-  ],
-  copiedParameter: [
-    "export const o = { a: 1 }; export const task = () => o.a;",
-    "function changed(x, n) { x = { ...x }; x.a = 2; return n > 0 ? changed(x, n - 1) : x; } changed(m.o, 1)",
-  ],
-  memoByParameter: [
-    `const memo = new Map(); function square(known, n) { if (!known.has(n)) known.set(n, n * n); return known.get(n); }
-    export const task = (n = 6) => square(memo, n);`,
-    "m.task(2)",
-  ],
-  commandLine: ["const n = Number(Deno.args[1]); export const task = () => n;", "", "command line"],
-  otherProperty: ["export const o = { a: 1, b: 1 }; export const task = () => o.a;", "m.o.b = 2"],
-  unusedSetter: ["let vat = 3; export const set = (x) => { vat = x; }; export const task = () => vat;"],
-  setAtLoad: ["let vat = 0; function set(x) { vat = x; } set(4); export const task = () => vat;"],
-  lazy: [
-    "let model; export const load = () => model ??= [5]; export const task = () => load()[0];",
-    "m.load()",
-  ],
-  warmed: [
-    "let model; export async function warm() { const m = await [5]; model = m; } export const task = () => (model ??= [5])[0];",
-    "await m.warm()",
-  ],
-  memo: [
-    "const memo = new Map(); export function task(n = 6) { if (!memo.has(n)) memo.set(n, n * n); return memo.get(n); }",
-    "m.task(2)",
-  ],
-  behindMain: ["let n = 7; export const task = () => n; if (import.meta.main) n = Number(Deno.args[1]);"],
-  unreadArguments: ["export const flags = Deno.args; const n = 8; export const task = () => n;"],
-  awaits: ["const n = await 9; let calls = 0; export function task(): number { calls++; return n; }"],
-};
-
-function programIn(folder: Folder): string {
-  for (const [name, [module, program = ""]] of Object.entries(CASES)) {
+/** Returns for each case `same`, the two results if they differ, or the error's message. */
+async function outcomesOf(cases: Readonly<Record<string, StateCase>>, flags: readonly string[]) {
+  using folder = new Folder();
+  for (const [name, [module, program = ""]] of Object.entries(cases)) {
     folder.file(`${name}.ts`, module);
     folder.file(
       `use_${name}.ts`,
       `import * as m from "./${name}.ts"; ${program};
       export async function run(client) {
-        try { return [m.task(), await client.submit(m.task).result()]; } catch (error) { return error.message; }
+        const inputs = [1, 2, 1, 3, 2, 1];
+        const remote = await client.gather(client.map(m.task, inputs));
+        const local = [];
+        for (const input of inputs) local.push(await m.task(input));
+        return JSON.stringify(remote) === JSON.stringify(local) ? "same" : { remote, local };
       }`,
     );
   }
-  const names = Object.keys(CASES);
-  return folder.file(
+  const names = Object.keys(cases);
+  const main = folder.file(
     "main.ts",
-    `import { Client, remoteModule } from "${MOD}";
+    `import { Client } from "${MOD}";
     ${names.map((name) => `import { run as ${name} } from "./use_${name}.ts";`).join("\n")}
     await using client = await Client.connect(Deno.args[0]);
     const all = {};
-    for (const [name, run] of Object.entries({ ${names} })) all[name] = await run(client);
-    const { task } = remoteModule(import.meta.resolve("./commandLine.ts"));
-    all.remote = await Promise.try(() => client.submit(task).result()).catch(String);
+    ${names.map((name) => `all.${name} = await ${name}(client).catch((error) => error.message);`).join("\n")}
     console.log(JSON.stringify(all));`,
   );
+  return await outputOf(main, flags) as Record<string, unknown>;
 }
 
+/** Returns the outcomes other than `same`, or with `mayRefuse` other than an error that has the case's text. */
+function unexpected(
+  cases: Record<string, StateCase>,
+  outcomes: Record<string, unknown>,
+  expected: "same" | "refused" | "either",
+) {
+  const isExpected = ([name, outcome]: [string, unknown]) =>
+    outcome === "same"
+      ? expected !== "refused"
+      : expected !== "same" && String(outcome).includes(cases[name]?.[2] ?? "\0");
+  return Object.fromEntries(Object.entries(outcomes).filter((entry) => !isExpected(entry)));
+}
+
+Deno.test("Constants, configured objects and caches are rebuilt, without the inspector", async () => {
+  assertEquals(unexpected(REBUILT, await outcomesOf(REBUILT, []), "same"), {});
+});
+
+Deno.test("State that the program changes is copied, and without the inspector is refused", async () => {
+  const cases = CHANGED_BY_PROGRAM;
+  assertEquals(unexpected(cases, await outcomesOf(cases, []), "refused"), {});
+  const copied = await outcomesOf(cases, ["--allow-sys"]);
+  const isCopied = ([name]: [string, unknown]) => cases[name]?.[3] !== "never copied";
+  assertEquals(unexpected(cases, Object.fromEntries(Object.entries(copied).filter(isCopied)), "same"), {});
+  assertEquals(unexpected(cases, copied, "either"), {});
+});
+
+Deno.test("State that tasks change is refused, unless it is a cache", async () => {
+  const cases = CHANGED_BY_TASKS;
+  assertEquals(unexpected(cases, await outcomesOf(cases, []), "refused"), {});
+  const outcomes = await outcomesOf(cases, ["--allow-sys"]);
+  assertEquals(
+    Object.entries(outcomes).filter(([, one]) => !/Cannot send|task changed/.test(String(one))),
+    [],
+  );
+});
+
 for (const flags of [[], ["--allow-sys"]]) {
-  Deno.test(`State that workers lack is ${flags.length > 0 ? "sent" : "refused"}, and other functions run`, async () => {
-    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
-    await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+  Deno.test(`Only the reached declarations of the main file run on a worker (${flags})`, async () => {
     using folder = new Folder();
-    const args = ["--allow-net", "--allow-read", ...flags, programIn(folder), scheduler.address, "42"];
-    const { stdout, stderr } = await runToEnd({ command: [Deno.execPath(), "run", ...CONFIG, ...args] });
-    assertEquals(stderr, "");
-    const got = JSON.parse(stdout);
-    for (const [name, [, , refusal]] of Object.entries(CASES)) {
-      if (refusal !== undefined && flags.length === 0) assertStringIncludes(String(got[name]), refusal, name);
-      else assertEquals(got[name], [got[name][0], got[name][0]], name);
-    }
-    assertMatch(got.remote, /^FunctionSourceError.*command line/);
+    const log = folder.file("log.txt", "");
+    const main = folder.file(
+      "main.ts",
+      `import { Client } from "${MOD}";
+      import * as fc from "fast-check";
+      import { Parser } from "acorn";
+      import { promisify } from "node:util";
+      import zlib from "node:zlib";
+      Deno.writeTextFileSync(${JSON.stringify(log)}, "started ", { append: true });
+      fc.configureGlobal({ seed: 7 });
+      const digits = fc.integer({ min: 0, max: 9 });
+      const memo = new Map<number, number>();
+      function fib(n: number): number {
+        if (!memo.has(n)) memo.set(n, n < 2 ? n : fib(n - 1) + fib(n - 2));
+        return memo.get(n)!;
+      }
+      const memoize = (f) => { const known = {}; return (n) => known[n] ??= f(n); };
+      const [SKIP, square, deflate] = [Symbol(), memoize((n) => n * n), promisify(zlib.deflate)];
+      const odd = (n) => n % 2 ? n : SKIP;
+      let model;
+      const load = async () => { if (!model) model = await Promise.resolve({ size: 3 }); };
+      await using client = await Client.connect(Deno.args[0]);
+      async function inner() {
+        const options = { ecmaVersion: 2020 };
+        const Custom = Parser.extend((Base) => Base);
+        return await client.submit(() => Custom.parse("a; b", options).body.length).result();
+      }
+      const failure = await client.submit(() => {
+        throw new Error(String(fib(3))); // the line of the error
+      }).result().catch((error) => error.stack);
+      console.log(JSON.stringify([
+        await client.submit(fib, 40).result(),
+        await client.submit(() => [fc.readConfigureGlobal().seed, digits.canShrinkWithoutContext(5)]).result(),
+        [7, digits.canShrinkWithoutContext(5)],
+        await client.submit((n) => [square(n), [1, 2].map(odd).filter((x) => x !== SKIP)], 4).result(),
+        await client.submit(async () => (await deflate("a")).length).result(),
+        await inner(),
+        failure,
+      ]));`,
+    );
+    const got = await outputOf(main, [...flags, `--allow-write=${log}`]);
+    assertEquals(got.stderr, undefined);
+    assertEquals([got[0], got[1], ...got.slice(3, 6)], [102334155, got[2], [16, [1]], 9, 2]);
+    assertMatch(got[6], /main\.ts\S*:26:/);
+    assertEquals(Deno.readTextFileSync(log), "started ");
   });
 }
 
-Deno.test("Values of packages and modules are imported, unless workers would compute something else", async () => {
+Deno.test("Copied and rebuilt variables work together, and a task has each once", async () => {
   using folder = new Folder();
-  folder.file(
-    "deps.ts",
-    'export * from "acorn"; export * as path from "node:path"; export * as fc from "fast-check";',
-  );
-  folder.file(
-    "seeds.ts",
-    'import * as fc from "fast-check"; export const seed = () => fc.readConfigureGlobal().seed;',
-  );
+  folder.file("deps.ts", 'export * from "acorn"; export * as path from "node:path";');
   folder.file(
     "store.ts",
     "export const NONE = {}; export const find = () => NONE; export class Gone extends Error {} " +
@@ -137,46 +156,81 @@ Deno.test("Values of packages and modules are imported, unless workers would com
   );
   folder.file(
     "api.ts",
-    `const TOKEN = Deno.env.get("PATH"); let level = 0;
-    export function setLevel(n) { level = n; } export const call = () => [TOKEN, level];`,
+    `export const HOME = Deno.env.get("PATH"); let level = 0;
+    export function setLevel(n) { level = n; } export const call = () => [HOME, level];`,
   );
   const main = folder.file(
     "main.ts",
-    `import { Client } from "${MOD}";
-    import { promisify } from "node:util";
+    `import { Client, remoteModule } from "${MOD}";
     import zlib from "node:zlib";
-    import { call, setLevel } from "./api.ts";
-    import { fc, parse, path } from "./deps.ts";
+    import { call, HOME, setLevel } from "./api.ts";
+    import { parse, path } from "./deps.ts";
     import * as deps from "./deps.ts";
-    import { seed } from "./seeds.ts";
     import { add, find, Gone, log, NONE } from "./store.ts";
-    fc.configureGlobal({ seed: 1 });
     setLevel(1);
-    const [gzip, options] = [zlib.gzipSync, { ecmaVersion: 2020 }];
-    const deflate = promisify(zlib.deflate);
+    const options = { ecmaVersion: Number(Deno.args[1]) + 1978 };
     const { gunzipSync } = zlib;
-    await using client = await Client.connect();
+    let model;
+    const load = async () => { if (!model) model = await Promise.resolve({ size: 3 }); };
+    await using client = await Client.connect(Deno.args[0]);
     const run = (fn) => Promise.try(() => client.submit(fn).result()).catch((error) => error instanceof Gone || error.message);
     async function inner() {
       const { tokenizer } = await import("acorn");
       return await run(() => [...tokenizer("a b", options)].length);
     }
+    const store = remoteModule(import.meta.resolve("./store.ts"));
     console.log(JSON.stringify([
       await run(() => [parse("a", options).type, deps.parse("a", options).type, path.basename("/a/b")]),
-      await run(async () => [(await deflate("a")).length, String(gunzipSync(zlib.gzipSync("a")))]),
+      await run(() => String(gunzipSync(zlib.gzipSync("a")))),
       await inner(),
       await run(() => find() === NONE),
       await run(() => { throw new Gone(); }),
-      ...await Promise.all([() => fc.readConfigureGlobal(), seed, call, () => gzip("a"), () => add(1) && log].map(run)),
+      await run(async () => (await load(), model.size)),
+      await run(store.add),
+      await run(call),
+      await run(() => HOME),
+      await run(() => add(1) && log),
+      await run(() => Deno.args.length),
     ]));`,
   );
-  const { stdout, stderr } = await runToEnd({ command: [Deno.execPath(), "run", "-A", ...CONFIG, main] });
+  const path = Deno.env.get("PATH");
+  const { stdout, stderr } = await (async () => {
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
+    await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+    const command = [Deno.execPath(), "run", "-A", ...CONFIG, main, scheduler.address, "42"] as const;
+    return await runToEnd({ command, env: { PATH: "/only/the/program" } });
+  })();
   const got = JSON.parse(stdout || JSON.stringify([stderr]));
-  assertEquals(got.slice(0, 5), [["Program", "Program", "b"], [9, "a"], 2, true, true]);
-  for (const message of got.slice(5, 7)) assertStringIncludes(message, "configures (fc.configureGlobal in ");
-  assertStringIncludes(got[7], 'it reads "level"');
-  assertMatch(got[8], /because it uses "gzip.*a function of a package/);
-  assertStringIncludes(got[9], '"log", which an imported helper changes');
+  assertEquals(got.slice(0, 9), [["Program", "Program", "b"], "a", 2, true, true, 3, 1, [path, 1], path]);
+  assertMatch(got[9], /"log", which tasks change \(`log.push\(…\)` at file:.*store\.ts:1\)/);
+  assertStringIncludes(got[10], "command line");
+});
+
+Deno.test("A class has its static fields as of the call, and an actor refuses calls once they have changed", async () => {
+  using folder = new Folder();
+  const main = folder.file(
+    "main.ts",
+    `import { Client } from "${MOD}";
+    class Hidden { static #rate = 1; static set(rate) { Hidden.#rate = rate; } static of(n) { return n * Hidden.#rate; } }
+    class Late { static #rate = 1; static set(rate) { Late.#rate = rate; } static of(n) { return n * Late.#rate; } }
+    class Tax { static rate = Number("1"); of(n) { return n * Tax.rate; } }
+    class Units { static known = new Map(); of(n) { if (!Units.known.has(n)) Units.known.set(n, n * 2); return Units.known.get(n); } }
+    Hidden.set(3);
+    await using client = await Client.connect(Deno.args[0]);
+    const attempt = (act) => Promise.try(act).catch((error) => error.message);
+    const hidden = await client.submit((n) => Hidden.of(n), 10).result();
+    Late.set(3);
+    Tax.rate = 3;
+    const [tax, units] = [await client.actor(Tax), await client.actor(Units)];
+    const first = await tax.of(10);
+    Tax.rate = 4;
+    const late = await attempt(() => client.submit((n) => Late.of(n), 10).result());
+    console.log(JSON.stringify([hidden, first, await units.of(4), await attempt(() => tax.of(10)), late]));`,
+  );
+  const got = await outputOf(main, ["--allow-sys"]);
+  assertEquals([got.stderr, got[0], got[1], got[2]], [undefined, 30, 30, 8]);
+  assertStringIncludes(got[3], 'has changed "Tax.rate"');
+  assertMatch(got[4], /Cannot send function.*#rate/);
 });
 
 Deno.test("In the REPL an imported function runs, and other outer variables are refused", async () => {

@@ -2,7 +2,7 @@
  * A worker that has neither the files nor the import map of a program runs the code that the program runs.
  */
 
-import { assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
 import { version } from "acorn";
 import { pathToFileURL } from "node:url";
 import { resolveInProgram } from "../../client/functions/modules/program_imports.ts";
@@ -43,7 +43,7 @@ const refusal = (fn: () => unknown) => {
   try { client.submit(fn); } catch (error) { return error.message; }
 };
 Deno.writeTextFileSync(new URL("edited.ts", import.meta.url), "const one = 2; export const stale = () => one;");
-const refusals = [late, circular, stale, own].map(refusal);
+const refusals = [stale].map(refusal);
 const futures = [
   client.with({ pure: true }).submit(tasks.price, 10),
   client.submit(async () => {
@@ -51,6 +51,7 @@ const futures = [
     for (let i = 0; i < 2; i++) if (i === RATE + 1) await import("unmapped");
     return [version, RATE];
   }),
+  ...[late, circular, own].map((fn) => client.submit(fn)),
 ];
 for (const name of ["rate.ts", "tasks.ts"]) Deno.removeSync(new URL(name, import.meta.url));
 console.log(JSON.stringify({ results: await client.gather(futures), key: futures[0].key, refusals }));
@@ -73,17 +74,9 @@ Deno.test("A program's imports reach a worker that lacks its files and its impor
     return JSON.parse(stdout); // fails if the program ran twice, or loaded the module of types
   };
   const [first, second] = [await runWith(2), await runWith(3)];
-  assertEquals([first.results, second.results], [[20, [version, 2]], [30, [version, 3]]]);
+  assertEquals([first.results, second.results], [[20, [version, 2], 1, 3, 2], [30, [version, 3], 1, 3, 2]]);
   assertNotEquals(first.key, second.key);
-  const [[late, , stale, own], [, circular]] = [first.refusals, second.refusals];
-  assertMatch(
-    late,
-    /top-level await[^]*import\.meta\.resolve\("\.\/waits\.ts"\), \{ upload: true \}\)\.task$/m,
-  );
-  assertMatch(circular, /imports the main module/);
-  assertMatch(stale, /edited\.ts" has changed since this program started/);
-  assertMatch(own, /\n {2}import \{ own \} from "\.\/tasks\.ts";\n.*\n {2}closure\(\{ two \}, own\)$/);
-  assertNotMatch(circular, /remoteModule/); // workers would run the main module
+  assertMatch(first.refusals[0], /edited\.ts" has changed since this program started/);
 });
 
 Deno.test("A package in node_modules is named by its installed version, unless it links to a local folder", async () => {

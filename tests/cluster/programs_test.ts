@@ -83,7 +83,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await ann.submit(realm).result(), first);
   });
 
-  Deno.test(`Programs that overlap each have their own modules and classes, in ${executor}`, async () => {
+  Deno.test(`Programs that overlap each have their own modules, in ${executor}`, async () => {
     await using cluster = await oneThread({ executor });
     using folder = new Folder();
     folder.file("account.js", "let token; export const open = (given) => token ??= given;");
@@ -91,20 +91,11 @@ for (const executor of ["threads", "processes"] as const) {
     const source = `import { open } from "./account.js"; import other from "./account.cjs";
       export const tokens = (given) => [open(given), other.open(given)];`;
     const url = pathToFileURL(folder.file("main.js", source)).href;
-    class Account {
-      static #token: string | undefined;
-      static open(given: string) {
-        return this.#token ??= given;
-      }
-    }
     const [ann, bob] = [cluster.client, await cluster.connect()];
     const { tokens } = remoteModule<{ tokens(given: string): string[] }>(url);
-    const ofClass = closure({ Account }, (given: string) => [Account.open(given), Account.open(given)]);
-    for (const fn of [tokens, ofClass]) {
-      assertEquals(await ann.submit(fn, "ann").result(), ["ann", "ann"]);
-      assertEquals(await bob.submit(fn, "bob").result(), ["bob", "bob"]);
-      assertEquals(await ann.submit(fn, "again").result(), ["ann", "ann"]);
-    }
+    assertEquals(await ann.submit(tokens, "ann").result(), ["ann", "ann"]);
+    assertEquals(await bob.submit(tokens, "bob").result(), ["bob", "bob"]);
+    assertEquals(await ann.submit(tokens, "again").result(), ["ann", "ann"]);
   });
 
   Deno.test(`Each program that imports a module gets what the import changes, in ${executor}`, async () => {

@@ -105,12 +105,14 @@ const scans = new Map<string, Scanned>();
  *
  * @param resolve Resolves a specifier by the program's import map; throws if it is not mapped.
  * @param isUploaded Whether the sources are sent to the workers.
+ * @param slices JavaScript that stands in for files, by URL. It is always sent.
  * @throws {TypeError} If a source can't be read or sent, or the version of a package can't be determined.
  */
 export function readModuleGraph(
   url: string,
   resolve: (name: string) => string = resolveHere,
   isUploaded = false,
+  slices: ReadonlyMap<string, string> = new Map(),
 ): ModuleGraph | undefined {
   if (!url.startsWith("file:")) {
     const pinned = pinsOf([url], isFromWeb(url) ? [webPins(url)] : []);
@@ -125,7 +127,7 @@ export function readModuleGraph(
   const stack = [url];
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
     if (files.has(at)) continue;
-    const bytes = readBytes(at);
+    const bytes = slices.has(at) ? new TextEncoder().encode(slices.get(at)) : readBytes(at);
     if (!(bytes instanceof Uint8Array)) {
       // Record a missing import in the version, so that the version changes once the file is created.
       // Otherwise workers would keep the source that they loaded first.
@@ -162,12 +164,10 @@ export function readModuleGraph(
     }
   }
   const present = Array.from(files).filter(([, file]) => file !== ABSENT);
-  const texts = isUploaded &&
-    Object.fromEntries(
-      present.map((
-        [at, { scanned, bytes }],
-      ) => [at, scanned.runnable ??= runnable(at, stringFromUtf8(bytes))]),
-    );
+  const sent = present.filter(([at]) => isUploaded || slices.has(at)).map(([at, { scanned, bytes }]) =>
+    [at, slices.get(at) ?? (scanned.runnable ??= runnable(at, stringFromUtf8(bytes)))] as const
+  );
+  const texts = sent.length > 0 && Object.fromEntries(sent);
   const pinned = pinsOf(
     [...targets],
     Array.from(fromWeb, ([target, importer]) => webPins(target, importer)),

@@ -385,6 +385,15 @@ function* blankedIn(code: string, text: string): Generator<number> {
   }
 }
 
+/** Returns the file and line of an offset in the JavaScript of a file, such as `file:///app/main.ts:12`. */
+export function placeOfOffset({ url, code }: { url: string; code: string }, offset: number): string {
+  const lines = code.slice(0, offset).split("\n");
+  const own: [number, number] = [lines.length - 1, lines.at(-1)?.length ?? 0];
+  const isCompiled = runtime.compile !== undefined && TYPESCRIPT.test(new URL(url).pathname);
+  const [row] = (isCompiled ? mapOf(code)(...own) : undefined) ?? own;
+  return `${url}:${row + 1}`;
+}
+
 function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
   const before = code.slice(0, at).split("\n");
   const [firstLine, firstColumn] = [before.length - 1, before.at(-1)?.length ?? 0];

@@ -4,11 +4,12 @@
  */
 
 import type { AnyNode, Program } from "acorn";
-import { namesInPattern } from "../../../analysis/functions/free_variables.ts";
+import { type Binding, namesInPattern, resolveBindings } from "../../../analysis/functions/free_variables.ts";
 import { isOwnEntry } from "./call_sites.ts";
 import { type ProgramFile, programFile } from "./program_files.ts";
 import { resolveInProgram } from "../modules/program_imports.ts";
 import {
+  childrenOf,
   type ClassNode,
   type FunctionNode,
   identifierOf,
@@ -16,38 +17,45 @@ import {
   isFunctionNode,
   literalOf,
   type MaybeNode,
+  nodesIn,
   specifierOf,
 } from "../../../analysis/functions/ast_helpers.ts";
 
-/** A top-level variable of one of the program's files. */
-export interface Variable {
+/** A node in one of the program's files. */
+export interface Site {
   readonly file: ModuleOutline;
+  readonly node: AnyNode;
+}
+
+/** A variable that a statement of a file or of a block declares. `node` is that statement. */
+export interface Variable extends Site {
   /** Its name; `default` for the expression after `export default`. */
   readonly name: string;
-  /** The part of a statement that declares it. */
-  readonly declaration: AnyNode;
-  /** Its initial value, or the value from which a pattern takes it. */
+  /** Its initial value, unless it has none or a pattern declares it. */
   readonly value: AnyNode | undefined;
 }
 
-/**
- * What a chain of property names starts from: a variable, the namespace of one of the program's files, the
- * name of a global, or the URL of another module, such as `node:process`.
- */
-export type Root = Variable | ModuleOutline | string;
-
-/** A root, or a property of it at any depth. An empty name in `path` is one that the source does not show. */
-export interface Place {
-  readonly root: Root;
+/** An export of a module that is not among the program's files, such as a package, or a property of that. */
+export interface External {
+  readonly url: string;
+  /** The name of the export, then those of the properties; empty for the module's namespace. */
   readonly path: readonly string[];
 }
 
-/** The export `name` of the module `from`; its whole namespace if there is no name. */
-type ImportSource = readonly [from: string, name?: string];
+/** What a name refers to. An outline stands for the namespace of its file. */
+export type Referent = Variable | ModuleOutline | External;
 
-/** Whether a root is a variable. */
-export function isVariable(root: Root | undefined): root is Variable {
-  return typeof root === "object" && "declaration" in root;
+/** The export `name` of the module `from`; its whole namespace if there is no name. */
+export type ImportSource = readonly [from: string, name?: string];
+
+/** Whether a name refers to a variable. */
+export function isVariable(referent: Referent | undefined): referent is Variable {
+  return referent !== undefined && "node" in referent;
+}
+
+/** Whether a name refers to something outside the program's files. */
+export function isExternal(referent: object | undefined): referent is External {
+  return referent !== undefined && "path" in referent;
 }
 
 /** Whether a node is a function or a class. */
@@ -55,9 +63,10 @@ export function isCode(node: MaybeNode): node is FunctionNode | ClassNode {
   return isFunctionNode(node) || isClassNode(node);
 }
 
-/** Whether a URL names a file with the user's code. */
+/** Whether a URL names an ES module with the user's code. */
 export function isProgramFile(url: string): boolean {
-  return url.startsWith("file:") && !/\/node_modules\/|\.(?:json|wasm|node)$/.test(url) && !isOwnEntry(url);
+  return url.startsWith("file:") && !/\/node_modules\/|\.(?:json|wasm|node|c[jt]s)$/.test(url) &&
+    !isOwnEntry(url);
 }
 
 const outlines = new WeakMap<ProgramFile, ModuleOutline>();
@@ -65,25 +74,34 @@ const outlines = new WeakMap<ProgramFile, ModuleOutline>();
 /** Returns the outline of a file of the program; undefined if it can't be read or parsed. */
 export function outlineOf(url: string): ModuleOutline | undefined {
   const file = isProgramFile(url) ? programFile(url) : undefined;
-  if (file?.syntax === undefined) return undefined;
+  if (file?.syntax === undefined || isCommonJs(file.syntax, file.source)) return undefined;
   if (!outlines.has(file)) outlines.set(file, new ModuleOutline(url, file.code, file.syntax));
   return outlines.get(file);
 }
 
-/** The top level of a file. */
+/** Whether a file exports by assignments. It is then treated like a package. */
+function isCommonJs({ body }: Program, source: string): boolean {
+  return /\bexports\b/.test(source) && !body.some(({ type }) => /^(?:Import|Export)/.test(type));
+}
+
+/** The declarations of a file. */
 export class ModuleOutline {
   readonly url: string;
   /** The JavaScript that `program` was parsed from. */
   readonly code: string;
   readonly program: Program;
+  /** The top-level variables. */
   readonly variables: Map<string, Variable> = new Map();
-  /** The top-level statements that declare nothing. */
-  readonly statements: AnyNode[] = [];
-  readonly #imports = new Map<string, ImportSource>();
+  /** Where each imported name comes from. */
+  readonly imports: Map<string, ImportSource> = new Map();
+  /** The modules after `export * from`. */
+  readonly stars: string[] = [];
   /** For each export: the local name, or the module that it comes from. */
   readonly #exports = new Map<string, string | ImportSource>();
-  /** The modules after `export * from`. */
-  readonly #stars: string[] = [];
+  #bindings: ReadonlyMap<AnyNode, Binding> | undefined = undefined;
+  #parents: Map<AnyNode, AnyNode> | undefined = undefined;
+  readonly #declared = new Map<AnyNode, readonly Variable[]>();
+  readonly #locals = new Map<Binding, Variable | undefined>();
 
   constructor(url: string, code: string, program: Program) {
     this.url = url;
@@ -94,95 +112,135 @@ export class ModuleOutline {
 
   #read(statement: AnyNode): void {
     const from = nameIn(specifierOf(statement));
+    const declared = this.declaredBy(statement);
+    for (const variable of declared) this.variables.set(variable.name, variable);
     switch (statement.type) {
       case "ImportDeclaration":
-        if (statement.attributes.some(({ value }) => nameIn(value) !== "json")) return;
         for (const one of statement.specifiers) {
           const name = one.type === "ImportSpecifier" ? nameIn(one.imported) : "default";
-          this.#imports.set(one.local.name, one.type === "ImportNamespaceSpecifier" ? [from] : [from, name]);
+          this.imports.set(one.local.name, one.type === "ImportNamespaceSpecifier" ? [from] : [from, name]);
         }
         return;
       case "ExportAllDeclaration":
         if (statement.exported) this.#exports.set(nameIn(statement.exported), [from]);
-        else this.#stars.push(from);
+        else this.stars.push(from);
         return;
-      case "ExportNamedDeclaration": {
-        const { declaration, specifiers, source } = statement;
-        for (const name of declaration ? this.#declare(declaration) : []) this.#exports.set(name, name);
-        for (const { local, exported } of specifiers) {
-          this.#exports.set(nameIn(exported), source ? [from, nameIn(local)] : nameIn(local));
+      case "ExportNamedDeclaration":
+        for (const { name } of declared) this.#exports.set(name, name);
+        for (const { local, exported } of statement.specifiers) {
+          this.#exports.set(nameIn(exported), statement.source ? [from, nameIn(local)] : nameIn(local));
         }
         return;
-      }
-      case "ExportDefaultDeclaration": {
-        const value = statement.declaration;
-        const [name = this.#add("default", value, value)] = this.#declare(value);
-        return void this.#exports.set("default", value.type === "Identifier" ? value.name : name);
-      }
-      default:
-        if (this.#declare(statement).length === 0) this.statements.push(statement);
+      case "ExportDefaultDeclaration":
+        this.#exports.set("default", declared[0]?.name ?? nameIn(statement.declaration));
     }
   }
 
-  /** Adds the variables that a statement declares, and returns their names. */
-  #declare(statement: AnyNode): string[] {
-    if (statement.type === "VariableDeclaration") {
-      return statement.declarations.flatMap((part) =>
-        Array.from(namesInPattern(part.id), (name) => this.#add(name, part, part.init ?? undefined))
-      );
-    }
-    const isDeclaration = statement.type === "FunctionDeclaration" || statement.type === "ClassDeclaration";
-    return isDeclaration && statement.id ? [this.#add(statement.id.name, statement, statement)] : [];
+  /** Returns the variables that a statement declares. */
+  declaredBy(node: AnyNode): readonly Variable[] {
+    if (!this.#declared.has(node)) this.#declared.set(node, this.#variablesOf(node));
+    return this.#declared.get(node) as readonly Variable[];
   }
 
-  #add(name: string, declaration: AnyNode, value: AnyNode | undefined): string {
-    this.variables.set(name, { file: this, name, declaration, value });
-    return name;
+  #variablesOf(node: AnyNode): Variable[] {
+    const inner = "declaration" in node ? node.declaration : node;
+    if (inner?.type === "VariableDeclaration") {
+      return inner.declarations.flatMap(({ id, init }) => {
+        const value = id.type === "Identifier" ? init ?? undefined : undefined;
+        return Array.from(namesInPattern(id), (name) => ({ file: this, name, node, value }));
+      });
+    }
+    const isDeclaration = inner?.type === "FunctionDeclaration" || inner?.type === "ClassDeclaration";
+    const isDefault = node.type === "ExportDefaultDeclaration" && inner?.type !== "Identifier";
+    const name = isDeclaration && inner.id ? inner.id.name : isDefault ? "default" : undefined;
+    return name === undefined ? [] : [{ file: this, name, node, value: inner ?? undefined }];
+  }
+
+  /** Returns the binding of an identifier; undefined for a global, and for other nodes. */
+  bindingOf(node: AnyNode): Binding | undefined {
+    return (this.#bindings ??= resolveBindings(this.program)).get(node);
+  }
+
+  /** Returns the node that has `node` as a child. */
+  parentOf(node: AnyNode): AnyNode | undefined {
+    if (this.#parents === undefined) {
+      this.#parents = new Map();
+      for (const one of nodesIn(this.program)) {
+        for (const child of childrenOf(one)) this.#parents.set(child, one);
+      }
+    }
+    return this.#parents.get(node);
+  }
+
+  /** Returns the nodes around `node`, innermost first. */
+  ancestorsOf(node: AnyNode): AnyNode[] {
+    const parent = this.parentOf(node);
+    return parent === undefined ? [] : [parent, ...this.ancestorsOf(parent)];
+  }
+
+  /** Returns the source of a node. */
+  textOf({ start, end }: AnyNode): string {
+    return this.code.slice(start, end);
+  }
+
+  /** Returns what a binding refers to; undefined for a parameter, and for the variable of a loop. */
+  referentOf(binding: Binding): Referent | undefined {
+    if (binding.isTopLevel) return this.named(binding.name);
+    if (!this.#locals.has(binding)) {
+      const variables = binding.identifiers.flatMap((identifier) => {
+        const statement = this.ancestorsOf(identifier).find((node) =>
+          /Declaration$|Function/.test(node.type)
+        );
+        const isParameter = isFunctionNode(statement) && statement.id !== identifier;
+        const isInBlock = statement !== undefined && this.parentOf(statement)?.type === "BlockStatement";
+        return isInBlock && !isParameter ? this.declaredBy(statement) : [];
+      });
+      this.#locals.set(binding, variables.find(({ name }) => name === binding.name));
+    }
+    return this.#locals.get(binding);
   }
 
   /** Returns what a top-level name refers to. */
-  named(name: string, seen: Set<string> = new Set()): Place | undefined {
-    const [variable, source] = [this.variables.get(name), this.#imports.get(name)];
-    return variable === undefined ? source && this.importedFrom(source, seen) : { root: variable, path: [] };
-  }
-
-  /** Returns the module and the export that a top-level name is imported from; no name for a namespace. */
-  importOf(local: string): { readonly url: string; readonly name: string | undefined } | undefined {
-    const [from, name] = this.#imports.get(local) ?? [];
-    const url = from && resolvedIn(this.url, from);
-    return url ? { url, name } : undefined;
+  named(name: string, seen: Set<string> = new Set()): Referent | undefined {
+    const source = this.imports.get(name);
+    return this.variables.get(name) ?? (source && this.importedFrom(source, seen));
   }
 
   /** Returns what an export refers to. */
-  exported(name: string, seen: Set<string> = new Set()): Place | undefined {
+  exported(name: string, seen: Set<string> = new Set()): Referent | undefined {
     if (seen.has(`${this.url} ${name}`)) return undefined; // a cycle of re-exports
-    seen.add(`${this.url} ${name}`);
-    const own = this.#exports.get(name);
-    if (own !== undefined) {
-      return typeof own === "string" ? this.named(own, seen) : this.importedFrom(own, seen);
-    }
-    const places = this.#stars.flatMap((from) => this.importedFrom([from, name], seen) ?? []);
-    return places.find(({ root }) => typeof root !== "string") ?? places[0];
+    const source = this.sourceOf(name, seen.add(`${this.url} ${name}`));
+    return typeof source === "string" ? this.named(source, seen) : source && this.importedFrom(source, seen);
   }
 
-  /** Returns the names of the exports. */
+  /** Returns the local name of an export, or the module that it comes from. */
+  sourceOf(name: string, seen: ReadonlySet<string> = new Set()): string | ImportSource | undefined {
+    if (this.#exports.has(name)) return this.#exports.get(name);
+    const found = this.stars.map((from) => this.importedFrom([from, name], new Set(seen)));
+    const own = found.findIndex((one) => one !== undefined && !isExternal(one));
+    const from = this.stars[own >= 0 ? own : found.findIndex(isExternal)];
+    return from === undefined ? undefined : [from, name];
+  }
+
+  /** Returns the names of the exports, except those that a star takes from a package. */
   exportNames(seen: Set<ModuleOutline> = new Set()): string[] {
     if (seen.has(this)) return [];
     seen.add(this);
-    const others = this.#stars.flatMap((from) => this.#outlineOf(from)?.exportNames(seen) ?? []);
-    return [...this.#exports.keys(), ...others];
+    const others = this.stars.flatMap((from) => this.outlineOf(from)?.exportNames(seen) ?? []);
+    return [...this.#exports.keys(), ...others.filter((name) => name !== "default")];
   }
 
   /** Returns what this file gets from a module. */
-  importedFrom([from, name]: ImportSource, seen: Set<string> = new Set()): Place | undefined {
-    const file = this.#outlineOf(from);
+  importedFrom([from, name]: ImportSource, seen: Set<string> = new Set()): Referent | undefined {
+    const file = this.outlineOf(from);
     if (file === undefined) {
-      return { root: resolvedIn(this.url, from) ?? "", path: name === undefined ? [] : [name] };
+      return { url: resolvedIn(this.url, from) ?? from, path: name === undefined ? [] : [name] };
     }
-    return name === undefined ? { root: file, path: [] } : file.exported(name, seen);
+    return name === undefined ? file : file.exported(name, seen);
   }
 
-  #outlineOf(specifier: string): ModuleOutline | undefined {
+  /** Returns the outline of a file that this one imports; undefined for any other module. */
+  outlineOf(specifier: string): ModuleOutline | undefined {
     const url = resolvedIn(this.url, specifier);
     return url === undefined ? undefined : outlineOf(url);
   }

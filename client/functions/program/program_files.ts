@@ -3,9 +3,10 @@
  * and parsed at most once, as the program has loaded it once.
  */
 
+import process from "node:process";
 import type { Program } from "acorn";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import { readText } from "../../../runtime/modules/local_files.ts";
+import { isUploaded, readText } from "../../../runtime/modules/local_files.ts";
 import { parseModule } from "../../../analysis/functions/parse_function.ts";
 import { callingFiles, isOwnFile, resolveOrSkip, startsIn, wordsOf } from "./call_sites.ts";
 import { localTexts } from "../modules/module_graph.ts";
@@ -55,13 +56,6 @@ export function programFile(url: string): ProgramFile | undefined {
   return files.get(url);
 }
 
-/** Has all files read again if one of these has changed. */
-export function forgetIfChanged(urls: readonly string[]): void {
-  if (urls.every((url) => !files.has(url) || files.get(url)?.source === readText(url))) return;
-  files.clear();
-  reached.clear();
-}
-
 /** Returns the calling files, the main module, and the local files that they import, as far as readable. */
 export function programFiles(): ProgramFile[] {
   return [...new Set([...callingFiles(), runtime.mainModule].flatMap(filesFrom))];
@@ -78,4 +72,18 @@ function filesFrom(root: string): readonly ProgramFile[] {
     reached.set(root, found);
   }
   return found;
+}
+
+/** Whether a local file was written while this program has been running. */
+export function hasChanged(url: string): boolean {
+  if (!url.startsWith("file:") || isUploaded(url)) return false;
+  if (!runtime.may({ name: "read", path: new URL(url) })) return false;
+  const info = process.getBuiltinModule("node:fs").statSync(new URL(url), { throwIfNoEntry: false });
+  // A time in the future comes from another machine's clock, and says nothing.
+  return info !== undefined && info.mtimeMs > performance.timeOrigin && info.mtimeMs <= Date.now() + 1;
+}
+
+/** Says that a file {@linkcode hasChanged}. */
+export function changeOf(url: string): string {
+  return `"${url}" has changed since this program started, so it may differ from the code that is running`;
 }

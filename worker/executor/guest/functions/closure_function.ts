@@ -186,7 +186,7 @@ class Instance {
 
   /** Returns what a link stands for. */
   at(index: number): object {
-    return this.#objects[index] ?? missingLink(index);
+    return index in this.#objects ? this.#objects[index] as object : missingLink(index);
   }
 
   /** Returns an object among the values. */

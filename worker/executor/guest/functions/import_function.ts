@@ -152,7 +152,7 @@ async function importFunction(
     throw await importError(failure, url, versions);
   }
   const found = isValue && name === "*" ? exports : Object.hasOwn(exports, name) ? exports[name] : undefined;
-  if (typeof found === "function" || (isValue && found !== undefined)) {
+  if (typeof found === "function" || (isValue && (name === "*" || Object.hasOwn(exports, name)))) {
     return { fn: found as Imported["fn"], check };
   }
   throw new FunctionLoadError(

@@ -2,7 +2,7 @@
 
 import type { AnyNode, Program } from "acorn";
 import { reassignedIn } from "../../../../analysis/functions/assignment_targets.ts";
-import { resolveModuleVariables } from "../../../../analysis/functions/free_variables.ts";
+import { resolveBindings } from "../../../../analysis/functions/free_variables.ts";
 import { parseModule } from "../../../../analysis/functions/parse_function.ts";
 import { findModuleStopPoints } from "../../../../protocol/find_stop_points.ts";
 import type { StopPoints } from "../../../../protocol/messages/functions/cancellation_points.ts";
@@ -39,9 +39,9 @@ function isInert(node: AnyNode): boolean {
 
 /** Whether a function assigns to a variable of the module or a global, or to a property of one. */
 function writesOutside(program: Program): boolean {
-  const { locals } = resolveModuleVariables(program);
+  const bindings = resolveBindings(program);
   return reassignedIn(program).some((target) => {
     while (target.type === "MemberExpression") target = target.object;
-    return target.type === "Identifier" && !locals.has(target);
+    return target.type === "Identifier" && bindings.get(target)?.isTopLevel !== false;
   });
 }

@@ -1,0 +1,291 @@
+/**
+ * The objects of a program, as far as its source shows them. One abstract value stands for all objects that
+ * one expression creates for one runner, and a cell holds all values that an expression or a property may
+ * have. Cells only grow, so the order of statements does not matter, and the analysis ends.
+ */
+
+import type { AnyNode } from "acorn";
+import type { External, Site } from "../program/module_outline.ts";
+
+/** Maximum number of values that one analysis passes on. This takes a few seconds. */
+const STEPS_MAX = 5_000_000;
+
+/** The listeners that have not got a value yet, each followed by that value. */
+let pending: unknown[] = [];
+
+/** Passes values on until no cell grows. Returns false if that takes too long. */
+export function settle(): boolean {
+  let steps = 0;
+  try {
+    for (let batch = pending; batch.length > 0 && steps < STEPS_MAX; batch = pending) {
+      pending = [];
+      for (let i = 0; i < batch.length; i += 2) (batch[i] as (value: unknown) => void)(batch[i + 1]);
+      steps += batch.length / 2;
+    }
+    return pending.length === 0;
+  } finally {
+    pending = [];
+  }
+}
+
+/** A growing set of values. */
+export class Cell {
+  readonly values: Set<Value> = new Set();
+  readonly #listeners: ((value: Value) => void)[] = [];
+
+  /** Returns a new cell with these values, and with those of these cells. */
+  static of(...parts: readonly (Value | Cell | undefined)[]): Cell {
+    const cell = new Cell();
+    for (const part of parts) if (part !== undefined) cell.add(part);
+    return cell;
+  }
+
+  /** Adds a value, or all present and future values of a cell. */
+  add(value: Value | Cell): this {
+    if (value instanceof Cell) value.each((one) => this.add(one));
+    else if (!this.values.has(value)) {
+      this.values.add(value);
+      for (const listener of this.#listeners) pending.push(listener, value);
+    }
+    return this;
+  }
+
+  /** Has {@linkcode settle} call `listener` with each present and future value. */
+  each(listener: (value: Value) => void): void {
+    this.#listeners.push(listener);
+    for (const value of this.values) pending.push(listener, value);
+  }
+
+  /** Returns a cell with all that `convert` gives for the values of this one. */
+  map(convert: (value: Value) => Value | Cell | undefined): Cell {
+    const cell = new Cell();
+    this.each((value) => {
+      const result = convert(value);
+      if (result !== undefined) cell.add(result);
+    });
+    return cell;
+  }
+}
+
+/**
+ * Who runs some code: a statement, the callbacks that it gives to other code, or the tasks. Each function is
+ * analysed once for each runner that calls it.
+ */
+export class Runner {
+  readonly kind: "statement" | "callbacks" | "tasks";
+  readonly statement: Site | undefined;
+  /** The runner of the enclosing statement, for a statement in a block. */
+  parent: Runner | undefined = undefined;
+  /** The first thing that it does to the world, such as writing a file. */
+  effect: Site | undefined = undefined;
+  /** The first thing that it reads which differs between runs, such as the clock. */
+  varying: Site | undefined = undefined;
+  readsEnvironment = false;
+  writesGlobals = false;
+  /** Whether it may give a function to a cluster. */
+  sends = false;
+  /** The runner that has the fields above: this one, unless it is a `twin`. */
+  readonly main: Runner;
+  #twin: Runner | undefined;
+  #callbacks: Runner | undefined = undefined;
+
+  constructor(kind: Runner["kind"], statement?: Site, main?: Runner) {
+    [this.kind, this.statement, this.main, this.#twin] = [kind, statement, main ?? this, main];
+  }
+
+  /** The same runner, for which the objects of this one are old. It runs the closures that a cache holds. */
+  get twin(): Runner {
+    return this.#twin ??= new Runner(this.kind, this.statement, this);
+  }
+
+  /** The runner of the functions that this one gives to other code. */
+  get callbacks(): Runner {
+    if (this.kind !== "statement") return this;
+    return this.main.#callbacks ??= new Runner("callbacks", this.statement);
+  }
+
+  /** Returns the runners that run when this one does: itself, and those of the enclosing statements. */
+  withParents(): Runner[] {
+    const all = new Set([this.main]);
+    for (const { parent } of all) if (parent !== undefined) all.add(parent.main);
+    return [...all];
+  }
+}
+
+/** A piece of code, and who runs it. */
+export interface Step extends Site {
+  readonly runner: Runner;
+}
+
+/** A use of an object that another runner has created, or that was read back from a cache. */
+export interface Access extends Step {
+  /** The name of the property; empty for a variable's value, for entries, and for a computed name. */
+  readonly key: string;
+  /** `list` also stands for counting. `escape` gives the object to a file that is not analysed. */
+  readonly kind: "read" | "list" | "write" | "escape";
+  /** For an escape: the URL of that file. */
+  readonly to?: string;
+}
+
+/** The arguments of a call. */
+export interface Arguments {
+  readonly cells: readonly Cell[];
+  /** What any further argument may be. */
+  readonly rest?: Cell | undefined;
+  /** Their source, if the program makes the call itself. */
+  readonly nodes?: readonly AnyNode[];
+}
+
+/** An object, a function, a variable, or any primitive. */
+export class Value {
+  /**
+   * `primitive`, `variable`, `object`, `function`, `accessor`, `external`, or the name of a built-in class.
+   */
+  readonly type: string;
+  /** Who has created it; undefined for what exists without the program. */
+  readonly runner: Runner | undefined;
+  /** The value that has the fields below: this one, unless it is `cached`. */
+  readonly base: Value;
+  /** For an external value: the module that it comes from. The path is that of its maker, if `runner` is set. */
+  source: External | undefined = undefined;
+  /** What gets its accesses instead: the package of an export, or the typed array of a buffer. */
+  home: Value | undefined = undefined;
+  /** For an external value: returns one of its properties. */
+  property: ((key: string) => Value | Cell) | undefined = undefined;
+  /** For a function: calls it, and returns its result. */
+  call: ((step: Step, self: Cell, args: Arguments) => Cell) | undefined = undefined;
+  /** For a function: the variables around it that it uses. */
+  readonly captured: Set<Value> = new Set();
+  readonly accesses: Access[] = [];
+  /** Where a task compares it with another object. */
+  compared: Site | undefined = undefined;
+  /** Where an argument of a task is tested for being its instance. */
+  tested: Site | undefined = undefined;
+  /** Who stores or sends it, and where. */
+  readonly keepers: Map<Runner, Site> = new Map();
+  /** The values of all its properties. */
+  readonly all: Cell = new Cell();
+  readonly prototypes: Cell = new Cell();
+  readonly #fields = new Map<string, Cell>();
+  #cached: Value | undefined = undefined;
+  #buffer: Value | undefined = undefined;
+
+  constructor(type: string, runner?: Runner, base?: Value) {
+    [this.type, this.runner, this.base] = [type, runner, base ?? this];
+  }
+
+  /** The same object, as read back from a cache. A write to it is then a change, and no initialization. */
+  get cached(): Value {
+    return this.base.#cached ??= new Value(this.type, this.runner, this.base);
+  }
+
+  /** For a typed array: its memory. A write to that is one to the array. */
+  get buffer(): Value {
+    this.#buffer ??= new Value("ArrayBuffer", this.base === this ? this.runner : undefined);
+    this.#buffer.home = this.base.home ?? this.base;
+    return this.type === "ArrayBuffer" ? this : this.#buffer;
+  }
+
+  /** Returns the values of a property. The empty name stands for entries, and for computed names. */
+  field(key: string): Cell {
+    let cell = this.base.#fields.get(key);
+    if (cell === undefined) {
+      this.base.#fields.set(key, cell = new Cell());
+      this.base.all.add(cell);
+    }
+    return cell;
+  }
+
+  /** Whether it may be older than the present run of `runner`. */
+  isOldFor(runner: Runner): boolean {
+    return this.base !== this || this.runner !== runner;
+  }
+
+  /** Whether it is an instance of a built-in class, such as an array. */
+  get isBuiltIn(): boolean {
+    return /^[A-Z]/.test(this.type);
+  }
+}
+
+/** All primitives. Nothing is stored in it. */
+export const PRIMITIVE: Value = new Value("primitive");
+
+/** Notes a use of an object, if the object may be older than the use. */
+export function note(value: Value, step: Step, kind: Access["kind"], key = "", to?: string): void {
+  const isNeeded = kind === "write" || value.type !== "external";
+  if (value === PRIMITIVE || !isNeeded || !value.isOldFor(step.runner)) return;
+  const { file, node, runner } = step;
+  (value.base.home ?? value.base).accesses.push({ file, node, runner, kind, key, ...to && { to } });
+}
+
+/** Returns the values in a cell of `owner`, as `runner` gets them. */
+export function contentsOf(owner: Value, cell: Cell, runner: Runner): Cell {
+  return owner.isOldFor(runner) ? cell.map((value) => value.runner === runner ? value.cached : value) : cell;
+}
+
+/** Returns a value with its prototypes. */
+export function chainOf(value: Value): Cell {
+  const chain = Cell.of(value);
+  chain.each((one) => one !== PRIMITIVE && chain.add(one.base.prototypes));
+  return chain;
+}
+
+/** Returns a property of an object, without what a built-in class provides. */
+export function read(value: Value, key: string, step: Step): Cell {
+  const isCount = value.isBuiltIn && (key === "length" || key === "size");
+  note(value, step, isCount ? "list" : "read", key);
+  if (value === PRIMITIVE || isCount) return Cell.of(PRIMITIVE);
+  const found = chainOf(value).map((one) => {
+    if (one === PRIMITIVE || (key === "" && one !== value && one.type !== "external")) return undefined;
+    const stored = key === "" ? one.base.all : Cell.of(one.field(key), one.field(""));
+    return Cell.of(contentsOf(one === value ? value : one, stored, step.runner), one.base.property?.(key));
+  });
+  const result = found.map((one) =>
+    one.type === "accessor" ? one.base.call?.(step, Cell.of(value), { cells: [] }) : one
+  );
+  // Unknown properties, such as the length of a string, are primitives.
+  return result.add(value.isBuiltIn && key === "buffer" ? value.buffer : PRIMITIVE);
+}
+
+/** Assigns to a property of an object, or to a variable. */
+export function write(value: Value, key: string, stored: Cell, step: Step): void {
+  if (value === PRIMITIVE || key === "lastIndex") return;
+  note(value, step, "write", key);
+  keep(stored, step);
+  value.field(key).add(stored);
+  if (key === "") return;
+  chainOf(value).each((one) =>
+    one !== PRIMITIVE && one.field(key).each((setter) => {
+      if (setter.type === "accessor") setter.base.call?.(step, Cell.of(value), { cells: [stored] });
+    })
+  );
+}
+
+/** Notes that some code stores or sends values. */
+export function keep(values: Cell, step: Step): void {
+  if (step.runner.kind === "tasks") return;
+  values.each((value) => value !== PRIMITIVE && value.base.keepers.set(step.runner.main, step));
+}
+
+/** Notes that some code compares values by identity. */
+export function compare(values: Cell, step: Step): void {
+  if (step.runner.kind !== "tasks") return;
+  values.each((value) => value !== PRIMITIVE && (value.base.compared ??= step));
+}
+
+/** Returns all properties or entries of an object. */
+export function entriesOf(value: Value, step: Step): Cell {
+  note(value, step, "list");
+  return read(value, "", step);
+}
+
+/** Returns some values with all that their properties and entries lead to. */
+export function deepContentsOf(values: Cell, step: Step): Cell {
+  const deep = Cell.of(values);
+  deep.each((value) => {
+    if (value === PRIMITIVE || value.type === "external" || value.base.call !== undefined) return;
+    note(value, step, "list");
+    deep.add(contentsOf(value, value.base.all, step.runner));
+  });
+  return deep;
+}

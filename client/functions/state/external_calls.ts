@@ -1,0 +1,273 @@
+/**
+ * What code outside the analysed files is taken to do: the platform, packages, this package, and the program's
+ * other files. The source of a package is not read, so the names of its functions and the form of a call
+ * decide whether it changes something.
+ */
+
+import type { AnyNode } from "acorn";
+import { packageName } from "../../../runtime/modules/package_versions.ts";
+import { isOwnEntry } from "../program/call_sites.ts";
+import { type External, isProgramFile, outlineOf, type Site } from "../program/module_outline.ts";
+import {
+  Cell,
+  chainOf,
+  deepContentsOf,
+  keep,
+  note,
+  PRIMITIVE,
+  Runner,
+  type Step,
+  Value,
+} from "./abstract_heap.ts";
+import {
+  argumentOf,
+  argumentsOf,
+  type Call,
+  callGlobal,
+  callMethod,
+  ITERATES,
+  unknownData,
+} from "./builtin_calls.ts";
+
+/** The URL that stands for the global object. */
+export const GLOBAL = "node:globalThis";
+/** The URL that stands for this package. */
+export const OWN = "jsr:@dask/distributed";
+
+/** Maximum number of properties in the name of an external value. A loop would otherwise add them forever. */
+const DEPTH_MAX = 4;
+
+const ENVIRONMENT = /^(?:Deno|Bun|process)\.env\b/;
+/** Functions and values of the platform that differ between runs or machines. */
+export const VARYING: RegExp =
+  /^(?:Math\.random|Date\.now|Temporal\.Now|util\.parseArgs|(?:performance|navigator|os|localStorage)\.\w|crypto\.(?:subtle\.)?(?:random|getRandom|generate)|(?:Deno|Bun|process)\.(?!env\b|errors|build|platform|version|inspect)\w)/;
+/** Functions of the platform that have no effect. */
+const HARMLESS =
+  /^(?:(?!Worker|WebSocket|EventSource|BroadcastChannel|Deno|Bun)[A-Z]|(?:Deno|Bun|process)\.(?:env|inspect)\b|process\.(?:on|once)$|(?:parse|is|encode|decode)[A-Z]|structuredClone|atob|btoa|addEventListener|https?\.Agent|(?:console|path|url|util|buffer|events|assert|querystring|string_decoder|zlib|crypto|module|stream|async_hooks)\b)/;
+/** Functions of the platform that return a primitive. */
+const SCALAR =
+  /^(?:(?:console|Math|Number|String|path)\b|(?:Boolean|BigInt|atob|btoa|JSON\.stringify|Date\.\w+|Deno\.env\.get)$|(?:parse|is|encode|decode)[A-Z])/;
+/** Names of packages and their functions that make random values. */
+const RANDOM = /uuid|nanoid|ulid|cuid|random|faker|chance|shuffle|\bsample/i;
+/** Names of those that read the clock if they get no argument. */
+const CLOCK = /dayjs|moment|\b(?:now|local|utc|today|startOfToday)$/;
+
+/** Methods that change a package's object, whatever happens to their result. */
+const CHANGES = /^(?:config(?:ure)?|insert\w*|register\w*|seed|set(?:[A-Z]\w*)?|use)$/;
+/** Functions and methods that change a package or its object if their result is dropped. */
+const CONFIGURES =
+  /^(?:add|config|defaults?$|define|disable|enable|extend|init|install|load|locale|mixin|plugin|register|seed|set|train|update|use)/;
+/** Functions and methods that are called for another effect than that. */
+const ACTS =
+  /^(?:assert|expect|(?:each|forEach|times|log|trace|debug|info|warn|error|parse|close|end|destroy|quit|disconnect|release|listen|start|stop)$)|Sync$/;
+/** Methods that may change both the object and the world, so that they must not be repeated. */
+const EXECUTES = /^(?:exec|run|query|write|send|emit|publish)/;
+/** Functions of lodash and its like that change their first argument. */
+const CHANGES_FIRST =
+  /(?:lodash|underscore|es-toolkit).*\b(?:assign|defaults|extend|fill|merge|pull|remove|reverse|set|unset|update)\w*$/;
+/** Functions of this package that only prepare something for a later call. */
+const PREPARES = /^(?:closure|readOnly|delayed|register\w+|remoteModule|Reschedule)$/;
+
+/** Returns the name under which a module is a whole: for a package, without its version and path. */
+export function homeOf(url: string): string {
+  return isOwnEntry(url) ? OWN : /^(?:npm|jsr):/.test(url) ? packageName(url) : url;
+}
+
+/** Returns a name such as `process.argv` for a part of the platform, however it was imported. */
+function platformNameOf({ url, path }: External): string | undefined {
+  if (!url.startsWith("node:")) return undefined;
+  const names = [...url === GLOBAL ? [] : [url.slice("node:".length)], ...path];
+  return names.filter((name) => name !== "default").join(".");
+}
+
+/** Notes what a runner learns of the world by getting a value. */
+export function noteGetting({ source, runner: maker }: Value, step: Step): void {
+  const name = source === undefined || maker !== undefined ? undefined : platformNameOf(source);
+  if (name === undefined) return;
+  for (const runner of step.runner.withParents()) {
+    runner.readsEnvironment ||= ENVIRONMENT.test(name);
+    if (VARYING.test(name)) runner.varying ??= step;
+  }
+}
+
+/** The values that come from outside the analysed files. */
+export class Externals {
+  readonly tasks: Runner = new Runner("tasks");
+  /** What tasks get as arguments. */
+  readonly input: Value = opaque(new Value("external", this.tasks), { url: OWN, path: ["input"] });
+  /** The calls of a function that a package has made, without arguments and for the result. */
+  readonly draws: Map<Value, Step[]> = new Map();
+  readonly #named = new Map<string, Value>();
+  readonly #homes = new Map<string, Value>();
+
+  /** Returns the value that gets the writes to a package, or to the global object. */
+  home(url: string): Value {
+    const name = homeOf(url);
+    if (!this.#homes.has(name)) this.#homes.set(name, new Value("external"));
+    return this.#homes.get(name) as Value;
+  }
+
+  /** Returns an export, or a property of it. */
+  named({ url, path: given }: External): Value {
+    const isAlias = url === GLOBAL && /^(?:globalThis|self|window|global)$/.test(given[0] ?? "");
+    const path = given.slice(isAlias ? 1 : 0, DEPTH_MAX);
+    const id = [url, ...path].join(" ");
+    let value = this.#named.get(id);
+    if (value === undefined) {
+      this.#named.set(id, value = new Value("external"));
+      value.source = { url, path };
+      // Of the platform, only the global object's own properties are followed.
+      if (!url.startsWith("node:") || id === GLOBAL) value.home = this.home(url);
+      value.property = (key) => this.named({ url, path: [...path, key] });
+    }
+    return value;
+  }
+
+  /** Calls an external function, or the method `call.method` of an object that external code has made. */
+  call(callee: Value, call: Call): Cell | Value {
+    const { url, path } = callee.base.source as External;
+    const isMade = callee.runner !== undefined;
+    const name = isMade
+      ? call.method
+      : path.findLast((one) => one !== "default") ?? call.file.textOf(calleeOf(call));
+    const home = homeOf(url);
+    const made = opaque(call.create("external", home), { url, path: [...isMade ? path.slice(0, 1) : path] });
+    // Such a value may be an array. A Bag has the same methods, but its functions run in tasks.
+    const mayBeArray = (isMade || url.endsWith(".json")) &&
+      (ITERATES.test(name) || /^(?:push|slice|concat|at|values|entries)$/.test(name));
+    const isInput = callee.base === this.input;
+    if (mayBeArray && (home !== OWN || isInput || name === "forEach")) {
+      return Cell.of(made, callMethod(callee, call));
+    }
+    if (home === OWN) {
+      return isInput ? this.#callPackage(callee, name, made, call) : this.#callOwn(name, made, call);
+    }
+    if (isProgramFile(url) && outlineOf(url) !== undefined) return this.#callOtherFile(url, made, call);
+    const platformName = isMade ? undefined : platformNameOf({ url, path });
+    if (platformName !== undefined) return this.#callPlatform(platformName, made, call);
+    const words = `${home.replace(/^file:.*/, "")} ${isMade ? "" : path.join(".")}`;
+    const isCreation = call.node.type === "NewExpression" || /seed|custom|\bv[35]$/i.test(words);
+    if ((RANDOM.test(words) && !isCreation) || (call.cells.length === 0 && !isMade && CLOCK.test(words))) {
+      for (const runner of call.runner.withParents()) runner.varying ??= call;
+    }
+    if (CHANGES_FIRST.test(words)) return this.#change(argumentOf(call, 0), call);
+    return this.#callPackage(callee, name, made, call);
+  }
+
+  /** Calls the functions and methods among some values, as code that is not analysed may. */
+  callAll(values: Cell, step: Step, argument: Value): void {
+    const args = { cells: [], rest: Cell.of(argument) };
+    values.each((value) => {
+      const results = value.base.call?.(step, args.rest, args);
+      if (results === undefined || value.base.field("prototype").values.size === 0) return;
+      // The result of a class is an instance, whose methods an actor runs.
+      const methods = results.map(chainOf).map((one) => one.type === "object" ? one.base.all : undefined);
+      methods.each((method) => method.base.call?.(step, results, args));
+    });
+  }
+
+  #callPlatform(name: string, made: Value, call: Call): Cell | Value {
+    const isClock = name === "Date" && (call.cells.length === 0 || call.node.type !== "NewExpression");
+    for (const runner of call.runner.withParents()) {
+      if (isClock) runner.varying ??= call;
+      if (/^Deno\.env\.(?:set|delete)$|^addEventListener$/.test(name)) runner.writesGlobals = true;
+      if (!HARMLESS.test(name) && !/^(?:Date|performance|os|crypto)\b/.test(name)) runner.effect ??= call;
+    }
+    const modelled = callGlobal(name, call);
+    if (modelled !== undefined) return modelled;
+    const given = deepContentsOf(argumentsOf(call), call);
+    this.callAll(given, { ...call, runner: call.runner.callbacks }, made);
+    if (SCALAR.test(name)) return PRIMITIVE;
+    if (/^(?:JSON\.parse|structuredClone)$/.test(name)) return unknownData(call);
+    const isBuiltIn =
+      /^(?:Date|RegExp|ArrayBuffer|Symbol|URL|URLSearchParams|Headers|TextEncoder|Intl\.\w+)$/;
+    if (isBuiltIn.test(name)) return call.create(name);
+    made.field(" arguments").add(argumentsOf(call));
+    return made;
+  }
+
+  #callPackage(callee: Value, name: string, made: Value, call: Call): Value {
+    const isMade = callee.runner !== undefined;
+    const use = useOf(call);
+    made.field(" arguments").add(argumentsOf(call));
+    this.callAll(deepContentsOf(argumentsOf(call), call), { ...call, runner: call.runner.callbacks }, made);
+    if (name === "times") this.callAll(argumentsOf(call), call, made);
+    if (isMade && name === "" && call.cells.length === 0 && use === "used") {
+      this.draws.set(callee.base, [...this.draws.get(callee.base) ?? [], call]);
+    }
+    const isNamed = CONFIGURES.test(name) && (name !== "default" || isMade);
+    const isUnknown = use === "dropped" && !ACTS.test(name);
+    if (use === "used" ? CHANGES.test(name) && call.method !== "" : isNamed || isUnknown) {
+      note(callee, call, "write", EXECUTES.test(name) ? "executes" : name);
+      if (!isMade) argumentOf(call, 0).each((one) => one.type !== "function" && note(one, call, "write"));
+    }
+    if (use !== "used" && !isNamed && (!isUnknown || EXECUTES.test(name))) {
+      for (const runner of call.runner.withParents()) runner.effect ??= call;
+    }
+    return made;
+  }
+
+  #change(target: Cell, call: Call): Cell {
+    deepContentsOf(target, call).each((one) => note(one, call, "write"));
+    return target;
+  }
+
+  #callOwn(name: string, made: Value, call: Call): Cell | Value {
+    const given = deepContentsOf(argumentsOf(call), call);
+    keep(given, call);
+    this.callAll(given, { ...call, runner: this.tasks }, this.input);
+    if (name === "closure" || name === "readOnly") return call.cells.at(-1) ?? made;
+    if (!PREPARES.test(name)) noteSending(given, call);
+    return made;
+  }
+
+  #callOtherFile(url: string, made: Value, call: Call): Value {
+    const given = deepContentsOf(argumentsOf(call), call);
+    given.each((value) => value.base.call === undefined && note(value, call, "escape", "", url));
+    this.callAll(given, { ...call, runner: call.runner.callbacks }, made);
+    noteSending(given, call, false);
+    return made;
+  }
+}
+
+function noteSending(given: Cell, call: Call, isEffect = true): void {
+  for (const runner of call.runner.withParents()) {
+    if (isEffect) runner.effect ??= call;
+    given.each((value) => runner.sends ||= value.type === "function");
+  }
+}
+
+/** Makes `value` an object of external code, whose properties are not told from it. */
+function opaque(value: Value, source: External): Value {
+  value.source ??= source;
+  value.property ??= () => value;
+  return value;
+}
+
+function calleeOf({ node }: Site): AnyNode {
+  return "callee" in node ? node.callee : node;
+}
+
+/** Tells what happens to the result of a call. In a chain of calls, it is that of the last one. */
+function useOf({ file, node }: Site): "used" | "dropped" | "awaited" {
+  let use: "dropped" | "awaited" = "dropped";
+  let inner = node;
+  for (const outer of file.ancestorsOf(node)) {
+    if (outer.type === "ExpressionStatement") return use;
+    if (outer.type === "AwaitExpression") use = "awaited";
+    else if (outer.type === "UnaryExpression" && outer.operator === "void") return use;
+    else if (outer.type === "ArrowFunctionExpression") {
+      const caller = file.parentOf(outer);
+      return caller !== undefined && /\.forEach$/.test(file.textOf(calleeOf({ file, node: caller })))
+        ? use
+        : "used";
+    } else {
+      const head = "object" in outer ? outer.object : "callee" in outer ? outer.callee : undefined;
+      const isBranch = (outer.type === "LogicalExpression" && outer.right === inner) ||
+        (outer.type === "ConditionalExpression" && outer.test !== inner);
+      if (head !== inner && !isBranch && !/^(?:Chain|Sequence)Expression$/.test(outer.type)) return "used";
+    }
+    inner = outer;
+  }
+  return "used";
+}
