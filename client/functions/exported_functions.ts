@@ -172,13 +172,14 @@ function uploadedExports(file: string): Exports {
 
 /**
  * Requires a file. Deno's `require` would compile TypeScript again, and overwrite the entry in its cache that
- * `deno test --coverage` needs. So it is given the code, which it does not use if the module is loaded.
+ * `deno test --coverage` needs. It would also follow symbolic links, unlike `import`, and so run the module
+ * again. So it is given the code, which it does not use if the module is loaded.
  */
 function required(file: string): Exports {
   const path = fileURLToPath(file);
-  const code = isTypeScript(file) ? compiledModule(readText(file) ?? "", file) : undefined;
-  if (code === undefined || !/^export\b/m.test(code)) return createRequire(file)(path);
-  return requireLoaded(process.getBuiltinModule("node:fs").realpathSync(path), code);
+  const text = runtime.compile === undefined ? "" : readText(file) ?? "";
+  const code = isTypeScript(file) ? compiledModule(text, file) ?? "" : text;
+  return /^export\b/m.test(code) ? requireLoaded(path, code) : createRequire(file)(path);
 }
 
 function importsOf(file: string): readonly LoadedModule[] {

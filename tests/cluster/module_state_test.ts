@@ -258,3 +258,20 @@ await client.close()
     repl.stderr,
   );
 });
+
+Deno.test("A module behind a symbolic link does not run again when its exports are searched", async () => {
+  using folder = new Folder();
+  folder.file(
+    "real/a.ts",
+    "globalThis.loads = (globalThis.loads ?? 0) + 1;\nconst k = 2;\nexport const a = () => k;",
+  );
+  folder.file("real/b.js", "globalThis.loads++;\nconst k = 3;\nexport const b = () => k;");
+  Deno.symlinkSync(`${folder.path}/real`, `${folder.path}/link`);
+  const main = folder.file(
+    "main.ts",
+    `import { Client } from "${MOD}"; import { a } from "./link/a.ts"; import { b } from "./link/b.js";
+    await using client = await Client.connect(Deno.args[0]);
+    console.log(JSON.stringify([await client.gather([client.submit(a), client.submit(b)]), globalThis.loads]));`,
+  );
+  assertEquals(await outputOf(main, []), [[2, 3], 2]);
+});
