@@ -161,7 +161,9 @@ interface Call {
 export class RemoteActor implements ActorCaller {
   /** The objects in the outer variables of its class, if this program has created it. */
   captured: CapturedObjects | undefined = undefined;
-  /** Names a static field of its class that the program has changed since, if its class has a copy of them. */
+  /**
+   * Names a static field of its class that the program has changed since, if its class has a copy of them.
+   */
   findChangedField: (() => string | undefined) | undefined = undefined;
   readonly #session: Session;
   readonly #future: Future<unknown>;

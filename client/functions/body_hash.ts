@@ -17,7 +17,8 @@ export function withFields<Body extends FunctionBody>(given: Body, fields: objec
 }
 
 /**
- * Returns a function like {@linkcode withFields}, which remembers its latest result for the bytes of each body.
+ * Returns a function like {@linkcode withFields}, which remembers its latest result for the bytes of each
+ * body.
  *
  * @param fieldsOf Returns the fields for a setting.
  */

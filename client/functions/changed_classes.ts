@@ -34,8 +34,8 @@ export function hasStatics(type: object): boolean { // hot: per class
 const WHOLE = { depth: Infinity, maxArrayLength: Infinity, maxStringLength: Infinity, customInspect: false };
 
 /**
- * Returns a function that names a public static field of a class or of its parents, once that differs from now;
- * undefined if they have none.
+ * Returns a function that names a public static field of a class or of its parents, once that differs from
+ * now; undefined if they have none.
  */
 export function watchStatics(type: object): (() => string | undefined) | undefined {
   const describe = () => {

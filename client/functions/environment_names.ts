@@ -1,6 +1,7 @@
 /**
- * Finds the environment variables that a function's own code reads by a literal name, and that this program has.
- * Their names are sent, so that a worker which lacks one fails the task, instead of giving another result.
+ * Finds the environment variables that a function's own code reads by a literal name, and that this program
+ * has. Their names are sent, so that a worker which lacks one fails the task, instead of giving another
+ * result.
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
@@ -11,7 +12,10 @@ import { variantsBy } from "./body_hash.ts";
 import { shareSite } from "./program/call_sites.ts";
 import type { NamedFunctionBody } from "./source_body.ts";
 
-/** `env.get("A")`, `env.has("A")`, `env.A`, `env["A"]`, `"A" in env` and `{ A, B } = env`, also in `Deno` or `process`. */
+/**
+ * `env.get("A")`, `env.has("A")`, `env.A`, `env["A"]`, `"A" in env` and `{ A, B } = env`, also in `Deno` or
+ * `process`.
+ */
 const READ =
   /\benv(?:\??\.(?:get|has)\(\s*["'`]|\??\.|\[["'`])(\w+)|["'](\w+)["']\s+in\s+[\w.]*env\b|\{([^{}]*)\}\s*=\s*[\w.]*env\b/g;
 const WRITE = /\benv(?:\.(?:set|delete)\(\s*["'`](\w+)|(?:\.|\[["'`])(\w+)["'`\]]*\s*(?:\?\?|\|\|)?=(?!=))/g;

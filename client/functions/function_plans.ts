@@ -84,7 +84,8 @@ const valueBodies = new WeakMap<AnyFunction, NamedFunctionBody>();
  * @param isForOneTask See `functionBody`.
  * @throws {FunctionSourceError} If it is known that the function can't be sent.
  */
-export function knownBody(fn: AnyFunction, isForOneTask = false): NamedFunctionBody | undefined { // hot: per task
+// hot: per task
+export function knownBody(fn: AnyFunction, isForOneTask = false): NamedFunctionBody | undefined {
   const known = bodies.get(fn);
   if (typeof known === "function") return known(isForOneTask);
   if (known?.globals !== undefined && usesChangedGlobal(known.globals) && !isPlaceholder(fn)) {
@@ -174,7 +175,9 @@ function planOf(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan
   }
 }
 
-/** Returns the error for a function that can be neither copied nor rebuilt, with the reason that helps most. */
+/**
+ * Returns the error for a function that can be neither copied nor rebuilt, with the reason that helps most.
+ */
 function explained(error: FunctionSourceError, fn: AnyFunction, hindrance: Hindrance | undefined): Error {
   const { found, obstacle } = exportOf(fn);
   const refused = { name: fn.name, text: textOf(fn), isInProgram: isInProgram(fn), obstacle };
@@ -221,7 +224,8 @@ function planOfExport(fn: AnyFunction, { entry }: SourceOptions, capture: Captur
   return recipe && { code: rebuiltFunction(fn, recipe, entry) };
 }
 
-function planOfFunction(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan { // hot: per function
+// hot: per function
+function planOfFunction(fn: AnyFunction, options: SourceOptions, capture: Capture): Plan {
   if (options.isValue && hasProperties(fn)) throw refuseProperties(fn);
   const draft = draftBody(fn, options);
   const variables = outerVariablesOf(fn, draft);
@@ -255,7 +259,9 @@ function planOfClass(fn: AnyFunction, options: SourceOptions, capture: Capture):
   return planOfCopy(fn, capture);
 }
 
-/** Whether an error is about a replaced global, whose source is in the program, but not in a module's body. */
+/**
+ * Whether an error is about a replaced global, whose source is in the program, but not in a module's body.
+ */
 function lacksReplacement({ body }: NamedFunctionBody, error: Error): boolean {
   const replacement = replacements.get(error) as AnyFunction;
   return typeof replacement === "function" && isInProgram(replacement) &&

@@ -103,7 +103,9 @@ export function argumentsFor(body: NamedFunctionBody, args: readonly unknown[]):
   return [...args, ...inputs === undefined ? [] : [inputs], ...callValuesOf(args, objects, variables)];
 }
 
-/** Returns the last argument of a call of a closure or of its actor, in a list that is empty if it needs none. */
+/**
+ * Returns the last argument of a call of a closure or of its actor, in a list that is empty if it needs none.
+ */
 // hot: per task
 export function callValuesOf(
   args: readonly unknown[],
@@ -136,7 +138,8 @@ export function fixedValue(fn: AnyFunction, entry: AnyFunction): AnyFunction {
 /**
  * Checks that a function from {@linkcode fixedValue} can get copies of some rows.
  *
- * @throws {FunctionSourceError} If the result could differ, because its outer variables have the same objects.
+ * @throws {FunctionSourceError} If the result could differ, because its outer variables have the same
+ * objects.
  */
 export function checkRows(fn: AnyFunction, rows: () => readonly unknown[]): void {
   const known = bodies.get(fn);

@@ -1,6 +1,6 @@
 /**
- * Finds the program's own classes whose instances can be sent without `registerClass`: those of instances that
- * it sends, and those that a task's function visibly makes its result of.
+ * Finds the program's own classes whose instances can be sent without `registerClass`: those of instances
+ * that it sends, and those that a task's function visibly makes its result of.
  */
 
 import { isFunctionNode } from "../../analysis/functions/ast_helpers.ts";

@@ -67,8 +67,8 @@ export function usesChangedGlobal({ names, properties }: GlobalUses): boolean { 
 }
 
 /**
- * Whether a global that a function assigns to is a cache of tasks: the program's files give it a value only in
- * that function, or only if it has none.
+ * Whether a global that a function assigns to is a cache of tasks: the program's files give it a value only
+ * in that function, or only if it has none.
  *
  * @param text The function's source.
  */

@@ -1,4 +1,6 @@
-/** Serializes what a worker rebuilds from the program's source, or says why it can't (`state/state_rule.ts`). */
+/**
+ * Serializes what a worker rebuilds from the program's source, or says why it can't (`state/state_rule.ts`).
+ */
 
 import { isCall } from "../../analysis/functions/ast_helpers.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";

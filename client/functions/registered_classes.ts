@@ -3,7 +3,8 @@
  *
  * A value holds only the name of its class, so decoding never runs code that a peer has sent. The classes
  * themselves are sent in the body of each function. So a worker has them before it decodes the arguments, and
- * a task's key changes with their code. The program's plain classes are registered when they are first needed.
+ * a task's key changes with their code. The program's plain classes are registered when they are first
+ * needed.
  */
 
 import { Buffer } from "node:buffer";
@@ -60,8 +61,8 @@ const registered = new Map<string, readonly AnyFunction[]>();
  * Lets instances of a class be arguments and results of the tasks that this program submits from now on. Call
  * it once in the program; workers need no set-up, and in a task it does nothing.
  *
- * A plain class of the program needs no such call if the program sends an instance, or if the source of a task's
- * function shows that it returns one.
+ * A plain class of the program needs no such call if the program sends an instance, or if the source of a
+ * task's function shows that it returns one.
  *
  * ```ts
  * // needs --allow-sys
@@ -138,8 +139,8 @@ function adopt(prototype: object): void {
 }
 
 /**
- * Calls `encode`, which serializes values of the program, and registers the plain classes among them. If there
- * are any, it is called again, because a closure refers to registered classes in another way.
+ * Calls `encode`, which serializes values of the program, and registers the plain classes among them. If
+ * there are any, it is called again, because a closure refers to registered classes in another way.
  */
 export function withOwnClasses<T>(encode: () => T): T { // hot: per task
   const count = registered.size;

@@ -28,7 +28,8 @@ export interface Known {
  * Returns a copy of `value` with only the properties that are read, at any depth. Code that only reads these
  * can't tell it from `value`. An object that is used in any other way is returned as it is.
  */
-export function readPartOf(value: unknown, reads: Reads | undefined, known: Known): unknown { // hot: per variable
+// hot: per variable
+export function readPartOf(value: unknown, reads: Reads | undefined, known: Known): unknown {
   if (reads === undefined || reads.isWhole || typeof value !== "object" || value === null) return value;
   if (isProxy(value) || isEnvironment(value) || known.isLink(value)) return value;
   const entries: [key: string, value: unknown, reads: Reads][] = [];
@@ -53,7 +54,9 @@ function mayUseThis(method: AnyFunction): boolean {
   return /\b(?:this|super|eval)\b|\[native code\]/.test(textOf(method));
 }
 
-/** Whether a value is plain data of fewer than {@linkcode LARGE_BYTES}, which nothing keeps from being sent. */
+/**
+ * Whether a value is plain data of fewer than {@linkcode LARGE_BYTES}, which nothing keeps from being sent.
+ */
 export function isSmallData(value: unknown, known: Known): boolean { // hot: per variable
   if (typeof value === "number") return true;
   const parts = [value];

@@ -63,8 +63,8 @@ export function isEnvironment(object: object): boolean {
 }
 
 /**
- * Whether all parts of a value are data, or functions that are sent on their own. A secret counts too: it must
- * be refused, and not be sent as source.
+ * Whether all parts of a value are data, or functions that are sent on their own. A secret counts too: it
+ * must be refused, and not be sent as source.
  */
 export function isCopyable(value: unknown): boolean {
   const linkOf = (object: object) => {

@@ -35,7 +35,10 @@ export interface OuterName {
   readonly start: number;
   /** The export that is meant, if the variable is the namespace of one of the program's modules. */
   readonly member?: string;
-  /** If it is at the top level: all variables there that functions use. They tell equal functions' files apart. */
+  /**
+   * If it is at the top level: all variables there that functions use. They tell equal functions' files
+   * apart.
+   */
   readonly neighbours: readonly string[] | undefined;
 }
 

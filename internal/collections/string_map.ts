@@ -6,9 +6,9 @@
  * seconds, even by look-ups in an empty one. These classes store such strings with a prefix. Shorter numbers
  * are too few to matter.
  *
- * As in any `Map`, deleted entries stay in their hash chain until the table is rebuilt. Deleting and adding one
- * key again and again, or repeatedly removing the oldest, then takes time in proportion to the size. Keep such
- * an order in an `OrderedSet`.
+ * As in any `Map`, deleted entries stay in their hash chain until the table is rebuilt. Deleting and adding
+ * one key again and again, or repeatedly removing the oldest, then takes time in proportion to the size. Keep
+ * such an order in an `OrderedSet`.
  */
 
 /**

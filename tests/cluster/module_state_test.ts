@@ -1,6 +1,6 @@
 /**
- * A function gives the result of a local call or is refused, whatever state it reaches. Each case has files of
- * its own, and all run in one program.
+ * A function gives the result of a local call or is refused, whatever state it reaches. Each case has files
+ * of its own, and all run in one program.
  */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
@@ -59,7 +59,9 @@ async function outcomesOf(cases: Readonly<Record<string, StateCase>>, flags: rea
   return await outputOf(main, flags) as Record<string, unknown>;
 }
 
-/** Returns the outcomes other than `same`, or with `mayRefuse` other than an error that has the case's text. */
+/**
+ * Returns the outcomes other than `same`, or with `mayRefuse` other than an error that has the case's text.
+ */
 function unexpected(
   cases: Record<string, StateCase>,
   outcomes: Record<string, unknown>,

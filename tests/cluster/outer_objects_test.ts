@@ -1,4 +1,6 @@
-/** What is sent of an outer variable, and objects that are also arguments. Each is compared with a local call. */
+/**
+ * What is sent of an outer variable, and objects that are also arguments. Each is compared with a local call.
+ */
 
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { from } from "../../bag.ts";

@@ -1,4 +1,6 @@
-/** Instances of the program's plain classes, without `registerClass`. Each use is compared with a local call. */
+/**
+ * Instances of the program's plain classes, without `registerClass`. Each use is compared with a local call.
+ */
 
 import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
 import { from } from "../../bag.ts";

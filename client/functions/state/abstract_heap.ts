@@ -146,7 +146,9 @@ export class Value {
   readonly runner: Runner | undefined;
   /** The value that has the fields below: this one, unless it is `cached`. */
   readonly base: Value;
-  /** For an external value: the module that it comes from. The path is that of its maker, if `runner` is set. */
+  /**
+   * For an external value: the module that it comes from. The path is that of its maker, if `runner` is set.
+   */
   source: External | undefined = undefined;
   /** What gets its accesses instead: the package of an export, or the typed array of a buffer. */
   home: Value | undefined = undefined;

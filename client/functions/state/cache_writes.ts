@@ -262,7 +262,10 @@ class Fill {
       this.#file.textOf(key) !== this.#file.textOf(this.#store.key);
   }
 
-  /** Returns the expressions that are assigned to a local variable, or that change its object before the store. */
+  /**
+   * Returns the expressions that are assigned to a local variable, or that change its object before the
+   * store.
+   */
   #sourcesOf(binding: Binding, file: ModuleOutline): { readonly value: AnyNode; readonly at: AnyNode }[] {
     return binding.identifiers.flatMap((identifier) => {
       const at = file.ancestorsOf(identifier).find(({ type }) =>

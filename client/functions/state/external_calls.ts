@@ -1,7 +1,7 @@
 /**
- * What code outside the analysed files is taken to do: the platform, packages, this package, and the program's
- * other files. The source of a package is not read, so the names of its functions and the form of a call
- * decide whether it changes something.
+ * What code outside the analysed files is taken to do: the platform, packages, this package, and the
+ * program's other files. The source of a package is not read, so the names of its functions and the form of a
+ * call decide whether it changes something.
  */
 
 import type { AnyNode } from "acorn";

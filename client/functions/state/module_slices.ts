@@ -1,6 +1,6 @@
 /**
- * Writes the modules from which a worker rebuilds declarations. Of a file that is not imported whole, only the
- * needed statements remain, at their positions, so that its source map still fits.
+ * Writes the modules from which a worker rebuilds declarations. Of a file that is not imported whole, only
+ * the needed statements remain, at their positions, so that its source map still fits.
  */
 
 import { createHash } from "node:crypto";
@@ -129,7 +129,9 @@ function localName(name: string): string {
   return name === "default" ? "default$" : name;
 }
 
-/** Returns a prefix that lets a statement run once in a thread. A package's plug-in must not be added twice. */
+/**
+ * Returns a prefix that lets a statement run once in a thread. A package's plug-in must not be added twice.
+ */
 function runOnce(file: ModuleOutline, node: AnyNode): string {
   const texts = reachOf([], [{ file, node }]).statements.map(({ file, node }) => file.textOf(node));
   const hash = createHash("sha256").update(`${node.start} ${texts}`).digest("hex").slice(0, 16);

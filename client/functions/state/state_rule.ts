@@ -329,7 +329,9 @@ class Judgement {
     this.#reach.addStatement(statement);
   }
 
-  /** Whether a write is made by a statement that has run before any task, and that a worker can repeat once. */
+  /**
+   * Whether a write is made by a statement that has run before any task, and that a worker can repeat once.
+   */
   #configures({ runner, key }: Access, { runner: creator }: Value): boolean {
     if (runner.kind !== "statement" || runner.effect !== undefined || runner.varying !== undefined) {
       return false;
@@ -361,7 +363,9 @@ class Judgement {
     return compared !== undefined && isKept ? { reason: "compared", name, site: compared } : undefined;
   }
 
-  /** Includes the statements of reached modules that set globals, and finds others that set one which is read. */
+  /**
+   * Includes the statements of reached modules that set globals, and finds others that set one which is read.
+   */
   #checkGlobals(): Obstacle | undefined {
     const flow = this.#flow;
     const files = withImports(

@@ -1,6 +1,6 @@
 /**
- * A points-to analysis of some of the program's files: it finds which objects each expression may give, and so
- * who reads and changes each of them, through aliases, calls, containers and closures.
+ * A points-to analysis of some of the program's files: it finds which objects each expression may give, and
+ * so who reads and changes each of them, through aliases, calls, containers and closures.
  */
 
 import type { AnyNode, CallExpression, NewExpression, TaggedTemplateExpression } from "acorn";
@@ -151,7 +151,9 @@ export class ValueFlow {
     return this.instancesOf(site).flatMap((variable) => [...variable.field("").values]);
   }
 
-  /** Adds that tasks call a function or use a class with any arguments, unless the source shows their calls. */
+  /**
+   * Adds that tasks call a function or use a class with any arguments, unless the source shows their calls.
+   */
   runAsTasks(site: Variable | Site): void {
     const { tasks, input } = this.externals;
     const calls = this.invocations.get("value" in site && site.value ? site.value : site.node);

@@ -266,8 +266,8 @@ function watchedIn(variables: Fields, { name, watched }: NonNullable<Part["scope
 }
 
 /**
- * Returns the variables as their function sees them. Those that the entry `this` lists are names of the global
- * object, and have only the globals that the program has added. The others are the thread's.
+ * Returns the variables as their function sees them. Those that the entry `this` lists are names of the
+ * global object, and have only the globals that the program has added. The others are the thread's.
  */
 function withGlobals(variables: Fields): Fields { // hot: per task
   const names = variables["this"];

@@ -26,7 +26,10 @@ let latest: TaskClasses | undefined;
 export class ProgramClasses {
   readonly #field: Uint8Array;
   readonly #loadPart: LoadPart;
-  /** The classes of each program that has this field, and the values of their outer variables if they have any. */
+  /**
+   * The classes of each program that has this field, and the values of their outer variables if they have
+   * any.
+   */
   readonly #loaded = new WeakMap<
     Program,
     { readonly classes: TaskClasses; readonly group: Group | undefined }

@@ -1,7 +1,7 @@
 /**
  * Gives each program that imports a module what the module has changed while it was evaluated: environment
- * variables and replaced globals. A thread evaluates the modules of a package only once, for all its programs.
- * So the changes are recorded for the module, and repeated for each program whose imports reach it.
+ * variables and replaced globals. A thread evaluates the modules of a package only once, for all its
+ * programs. So the changes are recorded for the module, and repeated for each program whose imports reach it.
  *
  * A variable that the module found unset keeps the value that a program has given it. A global that it
  * changes with `defineProperty` or `delete` instead of an assignment goes only to the programs that use
