@@ -6,7 +6,7 @@
 import type { AnyNode } from "acorn";
 import { isOwnEntry, occurrencesOf } from "./program/call_sites.ts";
 import { refuse } from "./function_refusals.ts";
-import { rebuildingOf } from "./rebuilt_bodies.ts";
+import { rebuildingOf } from "./rebuild_decisions.ts";
 import { graphOfImport } from "./module_body.ts";
 import { resolveInProgram } from "./modules/program_imports.ts";
 import { nodesIn, stringOf } from "../../analysis/functions/ast_helpers.ts";

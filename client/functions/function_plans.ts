@@ -27,7 +27,8 @@ import {
 } from "./outer_variables.ts";
 import { usesChangedGlobal } from "./program_globals.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import { type Hindrance, type Rebuilding, rebuiltBody } from "./rebuilt_bodies.ts";
+import type { Hindrance, Rebuilding } from "./rebuild_decisions.ts";
+import { rebuiltBody } from "./rebuilt_bodies.ts";
 import { withLinesToWrite } from "./refusal_advice.ts";
 import {
   type AnyFunction,

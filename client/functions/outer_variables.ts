@@ -8,7 +8,7 @@ import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals
 import { GLOBAL_OBJECTS, isAdded, isCache, isReplaced } from "./program_globals.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
-import type { Hindrance } from "./rebuilt_bodies.ts";
+import type { Hindrance } from "./rebuild_decisions.ts";
 import { originOf, type OuterName, type User } from "./value_origins.ts";
 
 /**

@@ -24,7 +24,8 @@ import {
   type Variable,
 } from "./program/module_outline.ts";
 import { programFiles } from "./program/program_files.ts";
-import { filesOf, type Hindrance, type Rebuilding, rebuildingOf, rebuiltBody } from "./rebuilt_bodies.ts";
+import { filesOf, type Hindrance, type Rebuilding, rebuildingOf } from "./rebuild_decisions.ts";
+import { rebuiltBody } from "./rebuilt_bodies.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 import { isCopyable } from "./uncapturable_values.ts";
 

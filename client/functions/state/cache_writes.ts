@@ -164,10 +164,10 @@ class Fill {
       const earlier = outer.type === "BlockStatement"
         ? outer.body.filter(({ end }) => end <= inner.start)
         : [];
-      found.push(
-        outer,
-        ...earlier.filter((one) => nodesIn(one).some(({ type }) => /^(?:Return|Continue)/.test(type))),
-      );
+      found.push(outer);
+      for (const one of earlier) {
+        if (nodesIn(one).some(({ type }) => /^(?:Return|Continue)/.test(type))) found.push(one);
+      }
       inner = outer;
     }
     return found.filter((one) => {
