@@ -171,8 +171,16 @@ Deno.test("The dashboard of a cluster with joined workers", async (t) => {
     await shortenSampling(page);
     const outcome = "#profile-view [role=status] p";
     const profile = async (place: string, texts: readonly RegExp[]) => {
-      await page.goto(`${url}#${place}`);
-      await page.locator("main:visible:not(#profile-view)").getByRole("button", { name: "Profile" }).click();
+      // Samples count a thread that the system has interrupted as computing, so a busy machine needs retries.
+      const deadline = performance.now() + PATIENCE;
+      for (let isDone = false; !isDone && performance.now() < deadline;) {
+        await page.goto(`${url}#${place}`);
+        const button = page.locator("main:visible:not(#profile-view)").getByRole("button", {
+          name: "Profile",
+        });
+        const [response] = await Promise.all([page.waitForResponse("**/profile.json?*"), button.click()]);
+        isDone = !texts.includes(waited) || (await response.text()).includes("only waited");
+      }
       await shows(page, outcome, texts);
     };
     const frame = (name: string) =>
