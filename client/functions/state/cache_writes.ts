@@ -18,8 +18,11 @@ import {
 import type { Binding } from "../../../analysis/functions/free_variables.ts";
 import type { ModuleOutline, Site } from "../program/module_outline.ts";
 import type { Access, Runner, Value } from "./abstract_heap.ts";
-import { VARYING } from "./external_calls.ts";
 import type { ValueFlow } from "./value_flow.ts";
+
+/** Functions whose result follows from no key. Reading a file to fill a cache is a task's own affair. */
+const CLOCK_OR_RANDOM =
+  /^(?:Math\.random|(?:Date|performance)\.now|Temporal\.Now|crypto\.(?:random|getRandom))/;
 
 /** A write that stores a value. */
 interface Store extends Site {
@@ -219,7 +222,9 @@ class Fill {
     const isHere = file === this.#file;
     if (isHere && this.#keys.has(file.textOf(node))) return true;
     if (isHere && this.#isCache(node)) return this.#isCompleting || this.#isPassedOn(node);
-    if (isCall(node) && (VARYING.test(file.textOf(node.callee)) || file.textOf(node) === "new Date()")) {
+    if (
+      isCall(node) && (CLOCK_OR_RANDOM.test(file.textOf(node.callee)) || file.textOf(node) === "new Date()")
+    ) {
       return false;
     }
     if (node.type === "ThisExpression") return this.#name.startsWith("this.") || !isHere;

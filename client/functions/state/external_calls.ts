@@ -39,7 +39,7 @@ const DEPTH_MAX = 4;
 
 const ENVIRONMENT = /^(?:Deno|Bun|process)\.env\b/;
 /** Functions and values of the platform that differ between runs or machines. */
-export const VARYING: RegExp =
+const VARYING =
   /^(?:Math\.random|Date\.now|Temporal\.Now|util\.parseArgs|(?:performance|navigator|os|localStorage)\.\w|crypto\.(?:subtle\.)?(?:random|getRandom|generate)|(?:Deno|Bun|process)\.(?!env\b|errors|build|platform|version|inspect)\w)/;
 /** Functions of the platform that have no effect. */
 const HARMLESS =
