@@ -192,8 +192,7 @@ function explained(error: FunctionSourceError, fn: AnyFunction, hindrance: Hindr
     const whatToDo = scopesNeed() === "permission" ? `run the program with ${flag}` : hindrance.whatToDo;
     return refuseHindered(nameOf(fn), { ...hindrance, whatToDo }, error);
   }
-  const isOwnWrite = reason === "task changes" && freeNamesOf(error) === undefined && error.line > 0;
-  return found === undefined && (isOwnWrite || error.variable === undefined)
+  return found === undefined && error.variable === undefined
     ? error
     : refuseHindered(nameOf(fn), hindrance, error);
 }

@@ -90,7 +90,7 @@ function explain({ reason, name, site }: Obstacle): Hindrance {
     case "program changes":
       return says(
         `${needs}, which the program changes (${at})`,
-        "pass the value as an argument, or make the change right after the declaration or import, with constants",
+        "make the change inside the function, or pass the value as an argument",
       );
     case "task changes":
       return says(

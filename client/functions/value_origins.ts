@@ -10,7 +10,7 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import { isRange } from "../../runtime/modules/package_versions.ts";
 import { hasStatics } from "./changed_classes.ts";
 import { type ExportSearch, findExport, noteErrorClassesOf } from "./exported_functions.ts";
-import { refusal, refuse } from "./function_refusals.ts";
+import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
 import { adviceFor } from "./modules/package_versions.ts";
 import { isOwnEntry } from "./program/call_sites.ts";
 import {
@@ -169,7 +169,10 @@ function decide(fn: User, name: string, { referent, user }: Use, value: unknown)
   const isModule = isExternal(referent) && (typeof value === "function" || isModuleNamespaceObject(value));
   if (recipe === undefined) {
     if (isFromEnvironment || isModule) throw refuseHindered(fn.name, hindrance as Hindrance);
-    return { hindrance };
+    const { reason, variable } = hindrance as Hindrance;
+    const isFromInput = (reason === "effect" || reason === "varying") && variable !== name;
+    const whatToDo = `create "${name}" inside the function, which then gets a copy of "${variable}"`;
+    return { hindrance: isFromInput ? { ...hindrance as Hindrance, whatToDo } : hindrance };
   }
   if (isVariable(referent) && recipe.assigned.has(referent)) {
     // A link has only the value of the variable. So the function is rebuilt with it, if that is possible.
@@ -184,7 +187,9 @@ export function refuseHindered(name: string, hindrance: Hindrance, cause?: unkno
   const { why, whatToDo, variable } = hindrance;
   return refusal(
     `Cannot send function "${name}" to a worker: ${why}; ${whatToDo}`,
-    variable === undefined ? undefined : { name: variable, line: 0, text: "" },
+    variable === undefined
+      ? undefined
+      : { name: variable, line: cause instanceof FunctionSourceError ? cause.line : 0, text: "" },
     cause === undefined ? undefined : { cause },
   );
 }

@@ -110,6 +110,8 @@ class Judgement {
   readonly #configuration: Site[] = [];
   /** The files that are analysed although they neither are reached nor import what is. */
   readonly #others = new Set<ModuleOutline>();
+  /** For each statement that only a setting needs: that setting, as the obstacle if it can't be repeated. */
+  readonly #settings = new Map<AnyNode, Obstacle>();
   readonly #ofPackages = new Set<AnyNode>();
   readonly #assigned = new Set<Variable>();
   #flow!: ValueFlow;
@@ -218,6 +220,8 @@ class Judgement {
     for (const statement of this.#reach.statements) {
       const { effect, varying } = this.#flow.runnerOf(statement);
       if (effect === undefined && varying === undefined) continue;
+      const setting = this.#settings.get(statement.node);
+      if (setting !== undefined) return setting;
       return {
         reason: effect ? "effect" : "varying",
         name: this.#nameOf(statement),
@@ -293,8 +297,12 @@ class Judgement {
     for (const [key, group] of Map.groupBy(unexplained, ({ key }) => key)) {
       const isUsedByTasks = !isPackage && group.some(({ node }) => ofTasks.has(node));
       const settings = group.filter((write) => !ofTasks.has(write.node) && this.#configures(write, value));
-      for (const statement of settings.map(({ runner }) => runner.statement as Site)) {
+      for (const site of settings) {
+        const [statement, known] = [site.runner.statement as Site, this.#reach.statements.length];
         this.#include(statement);
+        for (const { node } of this.#reach.statements.slice(known)) {
+          this.#settings.set(node, { reason: "program changes", name, site });
+        }
         if (value.runner === undefined) this.#ofPackages.add(statement.node);
       }
       const isSetUp = (write: Access) =>

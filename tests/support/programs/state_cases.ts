@@ -70,6 +70,10 @@ export const REBUILT: Readonly<Record<string, StateCase>> = {
     `const memo = new Map(); export function task(n) { const key = \`n:\${n}\`; let v = memo.get(key);
     if (v === undefined) { v = []; for (let i = 0; i < n; i++) v.push(i); memo.set(key, v); } return v.length; }`,
   ],
+  memoOfFile: [
+    `const texts = new Map(); const path = new URL(import.meta.url).pathname; export function task(n) { let text = texts.get(n);
+    if (!text) { text = [n]; text.push(Deno.readTextFileSync(path)); texts.set(n, text); } return text; }`,
+  ],
   memoWithReturn: [
     "const memo = {}; export function task(n) { if (n in memo) return memo[n]; const v = n < 2 ? n : task(n - 1) + task(n - 2); memo[n] = v; return v; }",
   ],
