@@ -1,7 +1,7 @@
 /** Finds which properties a function reads of the variables that it does not declare. */
 
 import type { AnyNode } from "acorn";
-import { childrenOf, type FunctionNode, identifierOf, keyNodeOf, nodesIn, stringOf } from "./ast_helpers.ts";
+import { childrenOf, type FunctionNode, keyNodeOf, nameOf, nodesIn, stringOf } from "./ast_helpers.ts";
 import { writesOf } from "./assignment_targets.ts";
 import { resolveVariables } from "./free_variables.ts";
 
@@ -51,7 +51,9 @@ export function findReads(fn: FunctionNode): Reads {
     reads.isMethod ||= (parent.type === "CallExpression" && parent.callee === node) ||
       (parent.type === "TaggedTemplateExpression" && parent.tag === node);
     const named = keyBeside(node, parent);
-    if (named !== undefined) reads.at(named).isWhole = true;
+    if (named === undefined) return;
+    reads.at(named).isWhole = true;
+    reads.at(named).isWritten ||= parent.type === "CallExpression" && nameOf(parent.callee) === "set";
   };
 
   const all = new Reads();
@@ -97,7 +99,5 @@ function isTest(node: AnyNode, parent: AnyNode): boolean {
 function keyBeside(node: AnyNode, parent: AnyNode): string | undefined {
   if (parent.type === "BinaryExpression") return parent.operator === "in" ? stringOf(parent.left) : undefined;
   if (parent.type !== "CallExpression" || parent.arguments[0] !== node) return undefined;
-  return /^(?:get|has|hasOwn)$/.test(identifierOf(keyNodeOf(parent.callee)) ?? "")
-    ? stringOf(parent.arguments[1])
-    : undefined;
+  return /^(?:get|has|hasOwn|set)$/.test(nameOf(parent.callee)) ? stringOf(parent.arguments[1]) : undefined;
 }

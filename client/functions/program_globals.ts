@@ -76,7 +76,7 @@ export function isCache(name: string, text: string): boolean {
   const key = name.replace(/[^\w]/g, "\\$&");
   const assignment = RegExp(
     String
-      .raw`(?:globalThis|self|global)(?:\)?(?:\.${key}|\[["']${key}["']\])\s*=(?!=)|,\s*\{[^}]*\b${key}\b)`,
+      .raw`(?:globalThis|self|global)(?:\)?(?:\.${key}|\[["']${key}["']\])\s*=(?!=)|,\s*(?:\{[^}]*|["'])\b${key}\b(?!["']\)))`,
   );
   return !programFiles().some(({ source, code }) =>
     source.includes(name) && assignment.test(code.replaceAll(text, ""))

@@ -5,7 +5,7 @@
 
 import { isModuleNamespaceObject } from "node:util/types";
 import { reassignedIn } from "../../analysis/functions/assignment_targets.ts";
-import { identifierOf, idOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
+import { identifierOf, idOf, isCall, nameOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { isRange } from "../../runtime/modules/package_versions.ts";
 import { hasStatics } from "./changed_classes.ts";
@@ -198,7 +198,23 @@ export function refuseHindered(name: string, hindrance: Hindrance, cause?: unkno
 export function exportOf(fn: AnyFunction, isAgain = false): ExportSearch { // hot: per closure
   const known = searches.get(fn);
   if (known !== undefined && (known.found !== undefined || !isAgain)) return known;
+  if (!isAgain && isSubmittedLiteral(textOf(fn))) return {};
   return searches.set(fn, findExport(fn)).get(fn) as ExportSearch;
+}
+
+/** Number of searches for functions with one source, after which it pays to parse the files that have it. */
+const SEARCHES_MAX = 16;
+const literals = new Map<string, { searches: number; isSubmitted: boolean }>();
+
+/** Whether the program has a source only as in `submit(() => i)`. No module exports such a function. */
+function isSubmittedLiteral(text: string): boolean { // hot: per closure
+  const known = remembered(literals, text, () => ({ searches: 0, isSubmitted: false }));
+  if (known.searches++ === SEARCHES_MAX) {
+    const calls = sitesOf(text).map(({ file, node }) => file.parentOf(node));
+    known.isSubmitted = calls.length > 0 &&
+      calls.every((call) => isCall(call) && nameOf(call.callee) === "submit");
+  }
+  return known.isSubmitted;
 }
 
 /** Applies the rule to the export of a module. */

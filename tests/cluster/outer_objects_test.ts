@@ -212,6 +212,12 @@ Deno.test("A global that the program has added is an outer variable, unless it i
   using _cache = withGlobal("appCache", { calls: 100 }); // as after a local call
   const count = () => ((globalThis as WithSettings).appCache ??= { calls: 0 }).calls += appSettings.rate;
   assertEquals([await client.submit(count).result(), await client.submit(count).result()], [3, 6]);
+  using _calls = withGlobal("appCalls", 100);
+  const next = () => {
+    const calls = (Reflect.get(globalThis, "appCalls") ?? 0) + 1;
+    return Reflect.set(globalThis, "appCalls", calls) && calls;
+  };
+  assertEquals([await client.submit(next).result(), await client.submit(next).result()], [1, 2]);
 });
 
 Deno.test("A function that names a global which the program has replaced is refused", async () => {

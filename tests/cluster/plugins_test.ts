@@ -229,7 +229,8 @@ Deno.test("A nanny plugin restarts a worker that was already starting while the 
   const { client } = cluster;
   const watched = await cluster.nanny("w");
   const before = watched.pid;
-  Reflect.set(globalThis, "untilNextProcess", async () => { // the plugin runs in this program
+  // The plugin runs in this program. A global with a string for its name would be copied.
+  Reflect.set(globalThis, Symbol.for("untilNextProcess"), async () => {
     while (watched.pid === before || watched.pid === undefined) {
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
@@ -238,12 +239,12 @@ Deno.test("A nanny plugin restarts a worker that was already starting while the 
     restart: true,
     setup: async (nanny) => {
       nanny.restart();
-      await (Reflect.get(globalThis, "untilNextProcess") as () => Promise<void>)();
+      await (Reflect.get(globalThis, Symbol.for("untilNextProcess")) as () => Promise<void>)();
       nanny.env["PLUGIN_TEST"] = "on";
     },
   }));
   await client.registerPlugin(slow);
-  Reflect.deleteProperty(globalThis, "untilNextProcess");
+  Reflect.deleteProperty(globalThis, Symbol.for("untilNextProcess"));
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 

@@ -12,7 +12,8 @@ const LARGE = 64 * 1024;
 export const copied: { bytes: number } = { bytes: 0 };
 
 /** Where a task finds {@linkcode copied}. */
-Reflect.set(globalThis, "copiedForTest", copied);
+// In the test's own thread, the global would be copied to the tasks that read it.
+if (!isMainThread) Reflect.set(globalThis, "copiedForTest", copied);
 
 const typedArray = Object.getPrototypeOf(Uint8Array.prototype) as Uint8Array;
 const { set, slice } = typedArray;
