@@ -192,9 +192,8 @@ function explained(error: FunctionSourceError, fn: AnyFunction, hindrance: Hindr
     const whatToDo = scopesNeed() === "permission" ? `run the program with ${flag}` : hindrance.whatToDo;
     return refuseHindered(nameOf(fn), { ...hindrance, whatToDo }, error);
   }
-  return found === undefined && error.variable === undefined
-    ? error
-    : refuseHindered(nameOf(fn), hindrance, error);
+  const isAboutOther = freeNamesOf(error) === undefined && error.variable !== hindrance.variable;
+  return found === undefined && isAboutOther ? error : refuseHindered(nameOf(fn), hindrance, error);
 }
 
 function rebuiltFunction(fn: AnyFunction, recipe: Recipe, entry: AnyFunction): NamedFunctionBody {
