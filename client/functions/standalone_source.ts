@@ -161,6 +161,13 @@ export function standaloneSource(
       place,
     );
   }
+  if (found.length > 0 && /\.is(?:Frozen|Sealed|Extensible)\b/.test(source)) {
+    throw refuse(
+      name,
+      "it tests whether an object is frozen, and a copy never is",
+      "test that in the program",
+    );
+  }
   const written = findOuterAssignment(node, captured);
   if (written !== undefined) {
     throw refusal(

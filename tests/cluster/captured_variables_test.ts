@@ -22,6 +22,7 @@ import { LogWatch } from "../support/logs.ts";
 import { WITHOUT_SYS } from "../support/without_sys.ts";
 
 const VAT = 0.25;
+const UNITS = Object.freeze({ km: 1000 });
 const gross = (net: number) => net * (1 + VAT);
 const isEven = (n: number): boolean => n === 0 || isOdd(n - 1);
 const isOdd = (n: number): boolean => n !== 0 && isEven(n - 1);
@@ -52,6 +53,7 @@ for (const executor of ["threads", "processes"] as const) {
       () => [new NotFound() instanceof Denied, new NotFound() instanceof NotFound],
       () => [double(5), triple(5), double === triple],
       () => [path.basename("/a/b"), [...tokenizer("a + b", { ecmaVersion: 2020 })].length],
+      () => [Object.isFrozen(UNITS), UNITS.km],
       async () => [parseFloat("1,5"), await setTimeout(0, "late"), typeof VAT],
     ];
     for (const fn of all as (() => unknown)[]) {
