@@ -55,7 +55,7 @@ export function filesOf({ reach, wholeFiles }: Recipe): string[] {
 
 const PER_THREAD = "or name the module with remoteModule if each thread should have its own";
 
-function explain({ reason, name, site }: Obstacle): Hindrance {
+function explain({ reason, name, site, input }: Obstacle): Hindrance {
   const at = site === undefined ? "" : `${quote(site)} at ${placeOfOffset(site.file, site.node.start)}`;
   const says = (why: string, whatToDo: string) => ({ why, whatToDo, variable: name, reason });
   const needs = `it needs "${name}"`;
@@ -89,8 +89,8 @@ function explain({ reason, name, site }: Obstacle): Hindrance {
       return says(COMMAND_LINE.why, COMMAND_LINE.whatToDo);
     case "program changes":
       return says(
-        `${needs}, which the program changes (${at})`,
-        "make the change inside the function, or pass the value as an argument",
+        `${needs}, which the program changes (${at})${input ? `, using its own "${input}"` : ""}`,
+        "move that change into the function, and pass the data that it uses as arguments",
       );
     case "task changes":
       return says(

@@ -66,6 +66,8 @@ export interface Obstacle {
   readonly name: string;
   /** The code that is in the way. */
   readonly site: Site | undefined;
+  /** For a change that workers could repeat but for a variable that it needs: that variable. */
+  readonly input?: string;
 }
 
 /** The outcome of the rule. */
@@ -221,7 +223,7 @@ class Judgement {
       const { effect, varying } = this.#flow.runnerOf(statement);
       if (effect === undefined && varying === undefined) continue;
       const setting = this.#settings.get(statement.node);
-      if (setting !== undefined) return setting;
+      if (setting !== undefined) return { ...setting, input: this.#nameOf(statement) };
       return {
         reason: effect ? "effect" : "varying",
         name: this.#nameOf(statement),
