@@ -2,7 +2,7 @@
  * Measures large values over mutual TLS: between workers, to a client and from it. A bare socket, Python's
  * Dask, and this package without and with a memory limit take turns, as real processes.
  *
- * `deno task bench transfers [--route NAME] [--rounds N] [--python PYTHON] [--write]`
+ * `deno task bench transfers [--route NAME] [--size MB] [--rounds N] [--python PYTHON] [--write]`
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -104,12 +104,15 @@ function cells(rates: Record<System, number[]>): string[] {
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
     route: { type: "string", value: "NAME", help: `One of ${ROUTES.join(", ")} [all]` },
+    size: { type: "string", value: "MB", help: `One of ${VALUE_MB.join(", ")} [all]` },
     rounds: { type: "string", value: "N", help: "Measurements for each figure [5]" },
     python: { type: "string", value: "PROGRAM", help: "Python that has distributed" },
     write: WRITE_FLAG,
   });
   const routes = ROUTES.filter((route) => route === (text["route"] ?? route));
   if (routes.length === 0) throw new RangeError(`--route must be one of ${ROUTES.join(", ")}`);
+  const sizes = VALUE_MB.filter((size) => size === Number(text["size"] ?? size));
+  if (sizes.length === 0) throw new RangeError(`--size must be one of ${VALUE_MB.join(", ")}`);
   const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 100);
   const python = text["python"] ?? await pythonWithDask();
 
@@ -123,7 +126,7 @@ async function main(): Promise<void> {
   printLine(lines.join("\n"));
   for (const route of routes) {
     await measure(systems, { route, nbytes: MB, count: TOTAL_MB }, 1); // warms up
-    for (const size of VALUE_MB) {
+    for (const size of sizes) {
       const rates = await measure(systems, { route, nbytes: size * MB, count: TOTAL_MB / size }, rounds);
       lines.push(`| ${[LABELS[route], `${size} MB`, ...cells(rates)].join(" | ")} |`);
       printLine(lines.at(-1) ?? "");
