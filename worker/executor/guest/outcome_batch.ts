@@ -9,7 +9,7 @@ import { OutcomeField, OutcomeKind, type PackedOutcome, Packer } from "../channe
 import { packResultFrames } from "../channel/packed_files.ts";
 import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
-import { intoSpares, sparesOf } from "./inputs/spare_buffers.ts";
+import { freeArrays, intoSpares, sparesOf } from "./inputs/spare_buffers.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {
@@ -70,6 +70,7 @@ export class OutcomeBatch<Large> {
       waited,
       stop - ended,
     );
+    if (run.ownsResult && own !== undefined) freeArrays(result as Serialized);
   }
 
   /** Adds the failure of a task. */

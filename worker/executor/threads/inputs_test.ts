@@ -482,6 +482,37 @@ Deno.test("A result shares no memory with an input, which may be used again afte
   }
 });
 
+Deno.test("The arrays of a function that keeps nothing are freed as soon as its result is copied", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  for (const fn of [(x: Uint8Array) => x.slice(), (x: Uint8Array) => ({ column: x.slice() })]) {
+    const request = { ...requestFor(harness, fn, stored(16 * SIZE)), spares: [] };
+    const next = harness.request(() => Deno.memoryUsage().external, []);
+    harness.executor.execute([request, next]);
+    assertEquals(success(await harness.outcome(request.key)).result.frames.at(-1)?.at(-1), 65);
+    assert(Number(deserializeValue(success(await harness.outcome(next.key)).result)) < 16 * SIZE);
+  }
+});
+
+Deno.test("A returned array stays intact if the function or the thread has kept it", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  const captured = new Uint8Array(SIZE).fill(65);
+  const input = stored();
+  const keepers: AnyFunction[] = [
+    () => captured,
+    (x: Uint8Array) => x.buffer.byteLength > 0 ? x : null, // gets the thread's cached copy
+    readOnly((x: Uint8Array) => Promise.resolve(x)),
+    ofModule("(x) => kept ??= x", "let kept"),
+  ];
+  for (const fn of keepers) {
+    for (let i = 0; i < 4; i++) {
+      const request = { ...requestFor(harness, fn, input), spares: [] };
+      harness.executor.execute([request]);
+      const array = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array;
+      assertEquals([array.length, array.at(-1)], [SIZE, 65], String(fn));
+    }
+  }
+});
+
 Deno.test("A task that has been in a thread that ended gets no spare buffers, and is not self-contained", async () => {
   await using harness = await Harness.start({ nthreads: 1 });
   const spares = [sharedMemory(SIZE)];

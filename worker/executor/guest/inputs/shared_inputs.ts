@@ -153,6 +153,7 @@ export class SharedInputs {
    */
   get(run: TaskRun, use: InputUse, input: RepeatedInput): unknown { // hot: per input
     if (!sharesValues(use)) return this.#decode(run, use, input);
+    run.ownsResult = false;
     const key = input.number * KEYS_PER_PAYLOAD + (use.isReadOnly ? 2 : input.hasViews ? 1 : 0);
     const cached = this.#cache.get(key);
     if (cached === undefined) return this.#decodeAndCache(run, use, input, key);

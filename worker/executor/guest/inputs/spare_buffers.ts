@@ -3,6 +3,7 @@
  */
 
 import { memoryFor, RECYCLED_BYTES_MIN } from "../../../../internal/v8/shared_memory.ts";
+import { isBorrowed } from "../../../../protocol/framing/payload_copies.ts";
 import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { isStoredView } from "../../../../protocol/values/clone/shared_result_views.ts";
 import type { TaskRun } from "../task/task_run.ts";
@@ -36,4 +37,16 @@ export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized
     return memory;
   });
   return new Serialized(result.header, frames);
+}
+
+/**
+ * Frees the large typed arrays of a result that has been copied, and that nothing else refers to. The next
+ * task then gets the same memory. As garbage, every few of them would cause a full collection.
+ */
+export function freeArrays(result: Serialized): void {
+  if (!isBorrowed(result)) return;
+  const arrays = result.frames.length > 1 ? result.frames.slice(1) : result.frames; // without an encoded body
+  for (const { buffer, length } of arrays) {
+    if (length >= RECYCLED_BYTES_MIN && !isShared(buffer)) buffer.transfer(0);
+  }
 }

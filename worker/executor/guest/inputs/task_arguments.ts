@@ -82,8 +82,12 @@ export function decodeArguments(run: TaskRun, parts: ArgumentParts): unknown[] {
     const [place, length, paths] = carried;
     placeCarried(args, [frameView(batch.bytes, place, length), paths]);
   }
+  let use: InputUse | undefined; // only large inputs and results need it
+  if (extras?.spares !== undefined) {
+    use = inputs.useFor(inputUseOfFunction(functionOf(run)), hasActor);
+    run.ownsResult = use.sharing !== "none";
+  }
   if (references.length === 0) return args;
-  let use: InputUse | undefined; // only large inputs need it
   placeInputs(args, references, (position, isRepeat) => {
     if (typeof position !== "number") {
       throw new ReferenceError(

@@ -95,6 +95,11 @@ export class TaskRun {
   isEnded = false;
   /** The stored results of which the task has views, by buffer. */
   viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
+  /**
+   * Whether nothing else can refer to the task's result: its function provably keeps nothing, and it has no
+   * value that the thread caches. Determined only if the task was offered spare buffers.
+   */
+  ownsResult = false;
   /** Its files, if it has made any. */
   files: RunFiles | undefined = undefined;
   /** Whether a stop check has thrown in this task. */
