@@ -45,3 +45,14 @@ export function globalOwnerOf(fn: { readonly name: string }): string | undefined
     Reflect.get(globalThis, owner)?.[fn.name] === fn
   );
 }
+
+/** What a function's source does with globals. */
+export interface GlobalUses {
+  /** The names that it uses, which are globals unless an outer variable has them. */
+  readonly names: readonly string[];
+  /** The properties that it names of the global object, each with the name by which it calls that object. */
+  readonly properties: readonly (readonly [owner: string, key: string, isWritten: boolean])[];
+}
+
+/** The names of the global object. */
+export const GLOBAL_OBJECTS: readonly string[] = ["globalThis", "self", "global"];

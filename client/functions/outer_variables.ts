@@ -3,9 +3,9 @@
 import { isModuleNamespaceObject } from "node:util/types";
 import { isChangeOf } from "../../analysis/functions/outer_uses.ts";
 import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
-import { TASK_NAMES } from "./executor_global_names.ts";
+import { GLOBAL_OBJECTS, TASK_NAMES } from "./executor_global_names.ts";
 import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
-import { GLOBAL_OBJECTS, isAdded, isCache, isReplaced } from "./program_globals.ts";
+import { isAdded, isCache, isReplaced } from "./program_globals.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
 import type { Hindrance } from "./rebuild_decisions.ts";

@@ -1,21 +1,10 @@
 /** Tells the globals that the program has added or replaced from those of the platform. */
 
 import { findTaskServices } from "../../runtime/task_client_interface.ts";
-import { THREAD_GLOBALS } from "./executor_global_names.ts";
+import { type GlobalUses, THREAD_GLOBALS } from "./executor_global_names.ts";
 import { programFiles } from "./program/program_files.ts";
 import { isInProgram } from "./shadowed_names.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
-
-/** What a function's source does with globals. */
-export interface GlobalUses {
-  /** The names that it uses, which are globals unless an outer variable has them. */
-  readonly names: readonly string[];
-  /** The properties that it names of the global object, each with the name by which it calls that object. */
-  readonly properties: readonly (readonly [owner: string, key: string, isWritten: boolean])[];
-}
-
-/** The names of the global object. */
-export const GLOBAL_OBJECTS: readonly string[] = ["globalThis", "self", "global"];
 
 /** The globals of a program's platform that threads lack, and that are enumerable like assigned ones. */
 const OF_PROGRAMS =

@@ -6,23 +6,12 @@ import { isProxy } from "node:util/types";
 import type { Reads } from "../../analysis/functions/property_reads.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { encodePlain } from "../../protocol/msgpack/plain_encode.ts";
+import type { Known } from "./shared_objects.ts";
 import { type AnyFunction, textOf } from "./source_body.ts";
 import { isEnvironment, KEY_MARK, readsOnlyThis, whyNotCaptured } from "./uncapturable_values.ts";
 
 /** Values of fewer bytes are in no warning, and may be sent with each task. */
 export const LARGE_BYTES = 1000;
-
-/** What is known about the objects of one closure. */
-export interface Known {
-  /** Gets the objects that are sent as links. */
-  readonly linked: Set<object>;
-  /** Whether workers import an object, or have it from the registered classes. */
-  isLink(object: object): boolean;
-  /** Gets each object of which only some properties are sent, with their names. */
-  readonly parts: Map<object, readonly string[]>;
-  /** Gets the objects that were made for sending, and that the program does not have. */
-  readonly made: Set<object>;
-}
 
 /**
  * Returns a copy of `value` with only the properties that are read, at any depth. Code that only reads these
@@ -72,7 +61,7 @@ export function isSmallData(value: unknown, known: Known): boolean { // hot: per
     if (!isSmall || Object.keys(part).length >= LARGE_BYTES || whyNotCaptured(part) !== undefined) {
       return false;
     }
-    parts.push(...Object.values(part));
+    for (const inner of Object.values(part)) parts.push(inner);
   }
   return encodePlain(value) !== undefined;
 }

@@ -10,14 +10,24 @@ import { type ParsedFunction, parseFunction } from "../../analysis/functions/par
 import { isFloatList } from "../../internal/v8/float_arrays.ts";
 import { entriesOf, type Place, type Step } from "../../protocol/messages/functions/call_values.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
-import type { Known } from "./sent_values.ts";
 import { refuse } from "./function_refusals.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+
+/** What is known about the objects of one closure. */
+export interface Known {
+  /** Gets the objects that are sent as links. */
+  readonly linked: Set<object>;
+  /** Whether workers import an object, or have it from the registered classes. */
+  isLink(object: object): boolean;
+  /** Gets each object of which only some properties are sent, with their names. */
+  readonly parts: Map<object, readonly string[]>;
+  /** Gets the objects that were made for sending, and that the program does not have. */
+  readonly made: Set<object>;
+}
 
 /** The objects that were serialized with a function. */
 export class CapturedObjects {
   /** The functions among them, or their source; undefined for one that is not known. */
-  readonly code: readonly (AnyFunction | string | undefined)[];
+  readonly code: readonly (object | string | undefined)[];
   /** Whether the program has none of them, apart from functions. */
   readonly isEmpty: boolean;
   readonly #objects: readonly object[];
@@ -141,7 +151,9 @@ export function checkApart(values: readonly unknown[], captured: CapturedObjects
     );
   }
   const mayCompare = [...captured.code, ...apart.code ?? []].some((fn) => {
-    const node = fn === undefined ? undefined : syntaxOf(typeof fn === "string" ? fn : textOf(fn));
+    const node = fn === undefined
+      ? undefined
+      : syntaxOf(typeof fn === "string" ? fn : Function.prototype.toString.call(fn));
     return node === undefined || mayCompareObjects(node, (key) => isPrimitive.get(key) === true);
   });
   if (!mayCompare) return;

@@ -9,7 +9,6 @@ import { findDependencies, type NameUse } from "../../analysis/functions/free_va
 import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
 import { type Change, findChanges } from "../../analysis/functions/outer_uses.ts";
 import { findReads, type Reads } from "../../analysis/functions/property_reads.ts";
-import { GLOBAL_OBJECTS, type GlobalUses } from "./program_globals.ts";
 import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
 import { findSharing } from "../../analysis/functions/sharing_allow_list.ts";
 import { findStrictDifference } from "../../analysis/functions/strict_mode.ts";
@@ -17,7 +16,7 @@ import type { StopPoints } from "../../protocol/messages/functions/cancellation_
 import type { Sharing } from "../../protocol/messages/functions/input_access_mode.ts";
 import { findStopPoints } from "../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
-import { TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
+import { GLOBAL_OBJECTS, type GlobalUses, TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
 import {
   COMMAND_LINE,
   placeIn,

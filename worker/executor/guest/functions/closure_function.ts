@@ -215,7 +215,7 @@ class Instance {
         completeClass(fn as Imported["fn"], variables);
         this.#watched.push({ what: `a static field of "${name}"`, read: () => ({ ...fn }) });
       }
-      this.#watched.push(...watchedIn(variables, link.scope));
+      for (const one of watchedIn(variables, link.scope)) this.#watched.push(one);
     });
     this.#closure.prints ??= this.#watched.map(({ read }) => fingerprintOf(read(), this.#objects));
     return this;
@@ -229,11 +229,12 @@ class Instance {
     args.push(variables);
     const watched = places.length === 0 ? [] : joinObjects(args, places, this.#decoded);
     args.pop();
-    if (variables !== null) { // other tasks may be using this instance, so the call gets a function of its own
+    if (variables !== null) {
+      // Other tasks may be using this instance, so the call gets a function of its own.
       const { fn: make, scope } = this.#closure.links[0] as Required<Part>;
       const [set, made] = make() as Scope;
       set({ ...withGlobals(this.variables.get(fn) ?? {}), ...variables });
-      watched.push(...watchedIn(variables, scope));
+      for (const one of watchedIn(variables, scope)) watched.push(one);
       fn = made;
     }
     const prints = watched.map(({ read }) => fingerprintOf(read(), this.#objects));
