@@ -32,6 +32,8 @@ export type ExpectedPeer = "scheduler" | "worker" | "machine";
 
 /** Services that an executor thread provides to its tasks. */
 export interface TaskServices {
+  /** Present if the thread is a program's own, and runs the tasks of its `TestCluster`. */
+  readonly isSimulated?: true;
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
   /** The worker's settings for clients, by dotted name. Absent in a `TestCluster`. */
@@ -108,4 +110,10 @@ export function registerTaskServices(place: TaskServices): void {
 /** Returns this thread's services for tasks; undefined if it is not an executor thread. */
 export function findTaskServices(): TaskServices | undefined {
   return Reflect.get(globalThis, PLACE) as TaskServices | undefined;
+}
+
+/** Whether the calling code is a program, and neither in an executor thread nor in a simulated task. */
+export function isProgram(): boolean { // hot: per task
+  const services = findTaskServices();
+  return services === undefined || (services.isSimulated === true && services.task() === undefined);
 }

@@ -257,6 +257,7 @@ export function announceRuns(): void {
   if (findTaskServices() !== undefined) return;
   announceTasks(currentRun);
   registerTaskServices({
+    isSimulated: true,
     scheduler: "",
     task: currentRun,
     open: () => Promise.reject(noTask()),

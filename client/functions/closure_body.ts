@@ -67,11 +67,8 @@ export function closureBody(
   const links = new Links(capture, pinned, root, plan);
   const made = links.bodyOf(isForOneTask ? ONE_CALL : root, plan.code.name);
   const mustKeepAll = isForOneTask && links.hasRoot;
-  if (!links.shareRebuilt() && !mustKeepAll) return made;
-  return capture.origins?.imports.get(root) ?? new Links(capture, pinned, root, plan).bodyOf(
-    isForOneTask && !mustKeepAll ? ONE_CALL : root,
-    plan.code.name,
-  );
+  if (![links.shareRebuilt(), links.shareWhole(), mustKeepAll].includes(true)) return made;
+  return capture.origins?.imports.get(root) ?? closureBody(root, plan, capture, isForOneTask && !mustKeepAll);
 }
 
 /** Stands for the function without its small variables. No value may refer to that function. */
@@ -96,17 +93,18 @@ function hashed(body: Uint8Array, code: Uint8Array = body): Pick<NamedFunctionBo
 export function registeredBodies(
   functions: readonly AnyFunction[],
   entry: AnyFunction,
+  capture: Capture = new Capture(entry),
 ): {
   readonly bodyOf: (fn: AnyFunction) => Uint8Array;
   readonly hasValues: boolean;
   readonly objects: CapturedObjects;
 } {
-  const capture = new Capture(entry);
   capture.isOfClasses = true;
   const links = new Links(capture, new Map());
   const all = [...functions];
   links.known.made.add(all);
   const group = links.bodyOf(all, "classes");
+  if (links.shareWhole()) return registeredBodies(functions, entry, capture);
   if (group.inputs !== undefined) throw wrongArgument('"encode" and "decode" can\'t use Futures or actors');
   const hasValues = links.captures.length > 0;
   const bodies = new Map(
@@ -132,12 +130,7 @@ class Links {
   /** The variables that the task gets with its arguments. */
   #variables: Record<string, unknown> | undefined = undefined;
   #objects: readonly object[] = [];
-  readonly known: Known = {
-    isLink: (object) => this.#capture.origins?.imports.has(object) || this.#inClasses(object) !== undefined,
-    linked: new Set(),
-    parts: new Map(),
-    made: new Set([ONE_CALL]),
-  };
+  readonly known: Known;
   readonly #links: (readonly [object: object, link: NamedFunctionBody | "future" | "actor"])[] = [];
   readonly #inputs: object[] = [];
   readonly #capture: Capture;
@@ -151,6 +144,13 @@ class Links {
     this.#pinned = known;
     this.#root = root;
     this.#plan = plan;
+    this.known = {
+      isLink: (object) => capture.origins?.imports.has(object) || this.#inClasses(object) !== undefined,
+      linked: new Set(),
+      parts: new Map(),
+      whole: capture.whole,
+      made: new Set([ONE_CALL]),
+    };
   }
 
   /** Returns each function among the values, with its body and the index of its link. */
@@ -184,6 +184,18 @@ class Links {
       }
     }
     return imports.size > size;
+  }
+
+  /**
+   * Marks the objects of which one variable has all and another a part, because a change through the first
+   * must show in the second. Returns whether there are any.
+   */
+  shareWhole(): boolean { // hot: per closure
+    const { parts, whole } = this.known;
+    const size = whole.size;
+    const sent = parts.size === 0 ? [] : [...this.#objects, ...objectsIn([this.#variables])];
+    for (const object of sent) if (parts.has(object)) whole.add(object);
+    return whole.size > size;
   }
 
   /** Encodes `value`, and returns the body of kind `closure`. */

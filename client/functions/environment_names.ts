@@ -5,7 +5,7 @@
  */
 
 import { runtime } from "../../internal/js_runtime_compat.ts";
-import { bodiesIn } from "../../protocol/messages/functions/call_layout.ts";
+import { bodiesIn, classRows } from "../../protocol/messages/functions/call_layout.ts";
 import { fieldsOfBody } from "../../protocol/messages/functions/function_name.ts";
 import { isRecord } from "../../protocol/messages/types/field_validators.ts";
 import { variantsBy } from "./body_hash.ts";
@@ -41,10 +41,11 @@ export function withEnvironment(plain: NamedFunctionBody): NamedFunctionBody { /
 
 /** Returns the program's own code in a body. The steps of a fused or cached task have their own field. */
 function sourcesOf(body: Uint8Array): unknown[] {
-  const { source = "", texts, links, specifiers, kind, bodies } = fieldsOfBody(body);
+  const { source = "", texts, links, specifiers, kind, bodies, classes } = fieldsOfBody(body);
   const ofImports = Array.isArray(specifiers) ? specifiers.map(([, , target]) => target.texts) : [];
   const files = [texts, ...ofImports].filter(isRecord).flatMap(Object.values);
-  return [source, ...files, ...bodiesIn(kind === "member" ? bodies : links).flatMap(sourcesOf)];
+  const inner = [...bodiesIn(kind === "member" ? bodies : links), ...classRows(classes).flatMap(bodiesIn)];
+  return [source, ...files, ...inner.flatMap(sourcesOf)];
 }
 
 /** A variable that the code also sets is its own affair. */

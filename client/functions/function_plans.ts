@@ -65,6 +65,8 @@ export class Capture {
   isExplicit = false;
   /** Whether the registered classes are being serialized, and not a function. */
   isOfClasses = false;
+  /** The objects of which all properties are sent to every function that uses them. */
+  readonly whole: Set<object> = new Set();
   /** Where the values that were read come from. */
   origins: Origins | undefined = undefined;
   /** Why a function that a module exports is sent with its values instead, if one is. */

@@ -37,7 +37,7 @@ export function functionBody(
   const count = classCount();
   const body = ownBody(fn, functionBody, later, isForOneTask);
   if (!isPlaceholder(fn) || closures.has(fn)) registerReturned(fn, (body.code ?? body).body);
-  return classCount() > count ? functionBody(fn, later, isForOneTask) : withClasses(withEnvironment(body));
+  return classCount() > count ? functionBody(fn, later, isForOneTask) : withEnvironment(withClasses(body));
 }
 
 // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.

@@ -1,6 +1,6 @@
 /** Tells the globals that the program has added or replaced from those of the platform. */
 
-import { findTaskServices } from "../../runtime/task_client_interface.ts";
+import { isProgram } from "../../runtime/task_client_interface.ts";
 import { type GlobalUses, THREAD_GLOBALS } from "./executor_global_names.ts";
 import { programFiles } from "./program/program_files.ts";
 import { isInProgram } from "./shadowed_names.ts";
@@ -22,7 +22,7 @@ export function shareGlobals(): Disposable {
 
 /** In a task, added globals are the caches of its thread, and the worker has wrapped some of the others. */
 function hasOwnGlobals(): boolean {
-  return sharers === 0 && findTaskServices() === undefined;
+  return sharers === 0 && isProgram();
 }
 
 /** Whether the program has added a global. */

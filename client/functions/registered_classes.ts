@@ -11,7 +11,7 @@ import { Buffer } from "node:buffer";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
 import { FUNCTION, text } from "../../internal/options/validators.ts";
-import { findTaskServices } from "../../runtime/task_client_interface.ts";
+import { isProgram } from "../../runtime/task_client_interface.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import {
   addClass,
@@ -97,7 +97,7 @@ export function registerClass<C extends abstract new (...args: never[]) => objec
   checkOptions("registerClass", options as object, OPTIONS);
   // A worker runs this call if it is in the class's module. The registrations of the task's program count
   // there.
-  if (findTaskServices() !== undefined) return;
+  if (!isProgram()) return;
   const { name = Class.name, encode, decode } = options;
   if (Class.prototype instanceof Error && encode === undefined) return noteErrorClass(Class); // sent anyway
   const fn = Class as unknown as AnyFunction;
@@ -123,7 +123,7 @@ let isSerializing = false;
 /** Registers the class with this prototype and its parents, if they are plain, and can be sent. */
 function adopt(prototype: object): void {
   const type: unknown = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
-  if (typeof type !== "function" || type.prototype !== prototype || findTaskServices() !== undefined) return;
+  if (typeof type !== "function" || type.prototype !== prototype || !isProgram()) return;
   if (classWithPrototype(prototype) !== undefined || automaticName(type as AnyFunction) === undefined) return;
   const [count, before] = [registered.size, field];
   for (const one of lineOf(type as AnyFunction)) {
@@ -164,7 +164,7 @@ const searched = new WeakSet<Uint8Array>();
 export function registerReturned(fn: AnyFunction, code: Uint8Array): void { // hot: per task
   if (searched.has(code)) return;
   searched.add(code);
-  if (findTaskServices() === undefined) { for (const type of returnedClasses(fn)) adopt(type.prototype); }
+  if (isProgram()) { for (const type of returnedClasses(fn)) adopt(type.prototype); }
 }
 
 function whyNotRegistered(Class: AnyFunction, name: string, hasCodec: boolean): string | undefined {

@@ -20,7 +20,7 @@ export const LARGE_BYTES = 1000;
 // hot: per variable
 export function readPartOf(value: unknown, reads: Reads | undefined, known: Known): unknown {
   if (reads === undefined || reads.isWhole || typeof value !== "object" || value === null) return value;
-  if (isProxy(value) || isEnvironment(value) || known.isLink(value)) return value;
+  if (isProxy(value) || isEnvironment(value) || known.isLink(value) || known.whole.has(value)) return value;
   const entries: [key: string, value: unknown, reads: Reads][] = [];
   for (const [key, inner] of reads.properties) {
     const found = Object.getOwnPropertyDescriptor(value, key);

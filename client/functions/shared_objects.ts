@@ -20,6 +20,8 @@ export interface Known {
   isLink(object: object): boolean;
   /** Gets each object of which only some properties are sent, with their names. */
   readonly parts: Map<object, readonly string[]>;
+  /** The objects that are sent whole even to a function that reads only some properties. */
+  readonly whole: Set<object>;
   /** Gets the objects that were made for sending, and that the program does not have. */
   readonly made: Set<object>;
 }

@@ -90,7 +90,8 @@ function hasGetter(object: object): boolean {
 
 /** Whether a getter's value depends only on its object. */
 export function readsOnlyThis(getter: AnyFunction): boolean {
-  const node = parseFunction(textOf(getter))?.node;
+  const text = textOf(getter);
+  const node = text.endsWith("[native code] }") ? undefined : parseFunction(text)?.node;
   return node !== undefined && outerNamesOf(node).size === 0 &&
     !nodesIn(node).some(({ type }) => /^(?:Assignment|Update)Expression$/.test(type));
 }

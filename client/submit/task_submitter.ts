@@ -20,6 +20,7 @@ import {
   functionBody,
   type NamedFunctionBody,
 } from "../functions/function_source.ts";
+import { placeholderFor } from "../functions/known_bodies.ts";
 import { classCount } from "../functions/registered_classes.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
@@ -230,7 +231,7 @@ export class TaskSubmitter {
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const backpressure = new UploadBackpressure(this.#host.scheduler);
-      const prepare = this.#elementsOf(fn, body, backpressure);
+      const prepare = this.#elementsOf(placeholderFor(body), body, backpressure);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), siblings);
       return new MapStream(this.#host, sources, submit, backpressure, this.#cancellation?.signal);
     }
@@ -247,7 +248,7 @@ export class TaskSubmitter {
     checkIterables("Client.mapStream", [source]);
     const body = this.#bodyOf(fn);
     const backpressure = new UploadBackpressure(this.#host.scheduler);
-    const prepare = this.#elementsOf(fn, body, backpressure);
+    const prepare = this.#elementsOf(placeholderFor(body), body, backpressure);
     // The stream owns its tasks, and cancels them when the loop is left.
     const submit = (element: unknown) => this.#send(body, prepare([element]), undefined);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
@@ -275,6 +276,8 @@ export class TaskSubmitter {
   /**
    * Returns a function that prepares the task for each successive element. Its errors include the element's
    * index.
+   *
+   * @param fn Is serialized again if an element has a new class. A stream must not read its variables then.
    */
   #elementsOf(
     fn: TaskFunction,

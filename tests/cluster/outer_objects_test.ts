@@ -6,6 +6,7 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { from } from "../../bag.ts";
 import { functionBody } from "../../client/functions/function_source.ts";
 import { closure, delayed, FunctionSourceError, readOnly } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
 const textOf = (fn: () => unknown) => new TextDecoder().decode(functionBody(fn).body);
@@ -53,7 +54,12 @@ Deno.test("Only the properties that a function reads are sent, and its result is
     },
   };
   const [point, bare] = [{ x: 1, y: 2 }, Object.create(null) as object];
+  const [failure, path] = [new Error("no"), [] as number[]];
+  const depth = () => path.length;
+  const within = (steps: number[], look: () => number) => [steps.push(1), look(), steps.pop()];
   const whole = [
+    () => failure.stack,
+    () => within(path, depth),
     () => shop.gross(),
     () => shop?.gross?.(),
     () => shop.tag``,
@@ -193,6 +199,7 @@ declare const appSettings: { rate: number };
 type WithSettings = { appSettings?: { rate: number }; appCache?: { calls: number } };
 
 Deno.test("A global that the program has added is an outer variable, unless it is a cache of tasks", async () => {
+  await (await TestCluster.start({ nWorkers: 1 }))[Symbol.asyncDispose](); // it shares globals only until then
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const rate = () => (globalThis as WithSettings).appSettings?.rate ?? 1;

@@ -2,11 +2,40 @@
  * Instances of the program's plain classes, without `registerClass`. Each use is compared with a local call.
  */
 
-import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
 import { from } from "../../bag.ts";
 import { delayed, FunctionSourceError, registerClass, SerializationError } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { DryJob } from "../support/fixtures/dry_job.ts";
 import { halves, Segment } from "../support/fixtures/geometry.ts";
+
+Deno.test("Classes are sent under TestCluster, and a late one does not renew a stream's variables", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  class Parcel {
+    grams = 3;
+  }
+  class Cents {
+    readonly #n: number;
+    constructor(n: number) {
+      this.#n = n;
+    }
+    get n() {
+      return this.#n;
+    }
+  }
+  registerClass(Cents, { encode: ({ n }) => n, decode: (n, Cents) => new Cents(n) });
+  let rate = 1;
+  const [isChanged, price] = [Promise.withResolvers<void>(), (one: Parcel) => new Cents(one.grams * rate)];
+  async function* parcels() {
+    await isChanged.promise;
+    yield new Parcel();
+  }
+  const prices = cluster.client.mapStream(price, parcels());
+  rate = 2;
+  isChanged.resolve();
+  assertEquals(await Array.fromAsync(prices, ({ n }) => n), [3]);
+});
 
 Deno.test("Instances of plain classes are sent without registerClass", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -152,4 +181,22 @@ Deno.test("Instances of plain classes are sent without registerClass", async (t)
     assertThrows(() => client.submit(isRed, Colour.RED), FunctionSourceError, "the same object");
     assertThrows(() => from(client, [Colour.RED]).map(isRed), FunctionSourceError, "the same object");
   });
+});
+
+// This test is the last, because all later tasks would load its classes.
+Deno.test("A task fails if a class, or its module, reads a variable that the worker lacks", async () => {
+  await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
+  await cluster.addWorker({ nthreads: 1, executor: "processes" });
+  await cluster.client.submit(() => 1).result();
+  Deno.env.set("CLASSES_TEST_DRY", "1"); // the task process has started without it
+  using _ = { [Symbol.dispose]: () => Deno.env.delete("CLASSES_TEST_DRY") };
+  class Job {
+    run() {
+      return Deno.env.has("CLASSES_TEST_DRY");
+    }
+  }
+  for (const job of [new Job(), new DryJob()]) {
+    const task = cluster.client.submit((one: Job) => one.run(), job);
+    await assertRejects(() => task.result(), Error, "CLASSES_TEST_DRY, which its program has");
+  }
 });

@@ -27,7 +27,8 @@ export function layoutOf(body: Uint8Array): CallLayout {
   const wrapper = kind === "fused" || kind === "cached" ? kind : null;
   const own = wrapper === null ? [body] : bodiesIn(fields["bodies"]);
   const { classes } = wrapper === "cached" && own[0] !== undefined ? fieldsOfBody(own[0]) : fields;
-  return { wrapper, capturesInputs: own.map(capturesInputs), classes: classesIn(classes) };
+  const named = classRows(classes).map((row) => [String(row[0]), row.length > 2] as const);
+  return { wrapper, capturesInputs: own.map(capturesInputs), classes: named };
 }
 
 /** Returns the arguments that the user gave; for a fused chain, those of its first step. */
@@ -55,7 +56,8 @@ function capturesInputs(body: Uint8Array): boolean {
   return false;
 }
 
-function classesIn(field: unknown): CallLayout["classes"] {
+/** Returns the rows of the field `classes`. Each has the name of a class, and then bodies. */
+export function classRows(field: unknown): unknown[][] {
   const rows = field instanceof Uint8Array ? decodeMsgpack(field) : undefined;
-  return Array.isArray(rows) ? rows.filter(Array.isArray).map((row) => [String(row[0]), row.length > 2]) : [];
+  return Array.isArray(rows) ? rows.filter(Array.isArray) : [];
 }

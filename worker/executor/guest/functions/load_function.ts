@@ -114,7 +114,7 @@ export function loadFunction(
   }
   if (kind === PREVIEW) return previewOf as TaskFunction;
   const fn = loadUserFunction(body, fields, checks, hash);
-  return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, checks)) : fn;
+  return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, fields, checks)) : fn;
 }
 
 function loadUserFunction(
@@ -125,10 +125,10 @@ function loadUserFunction(
 ): TaskFunction {
   const { kind, specifiers, env } = fields;
   if (kind === "module") return preparedLater(importerOf(fields), fields);
+  if (kind === "fused") return loadFused(fields["bodies"], checks);
   if (kind === "closure" || specifiers !== undefined || env !== undefined) {
     return preparedLater(() => loadPart(body, checks), fields);
   }
-  if (kind === "fused") return loadFused(fields["bodies"], checks);
   return loadSource(fields, checks, hash ?? hashOf(body));
 }
 
@@ -148,17 +148,23 @@ function withClasses(fn: TaskFunction, classes: ProgramClasses | undefined): Tas
 
 /** Maximum number of entries in `programs`. */
 const PROGRAMS_MAX = 16;
-/** The classes of recent programs, by the hash of their field. Each program loads them for itself. */
+/** The classes of recent programs, by the hash of their field and `env`. Each program loads them for itself. */
 const programs = new Map<string, ProgramClasses>();
 
-function programClasses(field: Uint8Array, checks: CheckSnippets | undefined): ProgramClasses {
-  const hash = hashOf(field);
-  let classes = programs.get(hash);
-  if (classes === undefined) {
-    if (programs.size >= PROGRAMS_MAX) programs.clear();
-    programs.set(hash, classes = new ProgramClasses(field, (part) => loadPart(part, checks)));
-  }
-  return classes;
+function programClasses(
+  field: Uint8Array,
+  { env }: Fields,
+  checks: CheckSnippets | undefined,
+): ProgramClasses {
+  const id = `${hashOf(field)} ${env}`;
+  if (!programs.has(id) && programs.size >= PROGRAMS_MAX) programs.clear();
+  const load = (part: Uint8Array) => (expectVariables(env), loadPart(part, checks));
+  return programs.getOrInsertComputed(id, () => new ProgramClasses(field, load));
+}
+
+/** Applies the field `env`. That must happen before modules are imported, because they may read these. */
+function expectVariables(names: unknown): void {
+  for (const name of Array.isArray(names) ? names : []) callingProgram().expected.add(name);
 }
 
 /** Matches source that may import a module other than Node's. Its imports must be tracked. */
@@ -262,7 +268,7 @@ function preparedLater(prepare: () => Promise<Imported>, body: Fields): TaskFunc
   const ready = new WeakMap<Program, TaskFunction>();
   const callFirst = async (args: readonly unknown[]) => {
     const callNow = callLater();
-    if (Array.isArray(body["env"])) { for (const name of body["env"]) callingProgram().expected.add(name); }
+    expectVariables(body["env"]);
     const { fn: found, check } = await prepare();
     const fn: TaskFunction = isClass(found) ? (...args) => new found(...args) : found;
     // Check the imported modules again when the function has finished, as only then are its dynamic imports
