@@ -9,11 +9,11 @@ import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Counts the runs of `draw`; simulated tasks share `globalThis` with the test. */
 const runs = { count: 0 };
-Object.assign(globalThis, { runs });
+Object.assign(globalThis, { draws: runs });
 
 /** Returns the number of its run, in a result of `bytes` bytes. Above 1 KiB, only workers have it. */
 function draw(bytes: number) {
-  return { id: ++Reflect.get(globalThis, "runs").count as number, text: "x".repeat(bytes) };
+  return { id: ++Reflect.get(globalThis, "draws").count as number, text: "x".repeat(bytes) };
 }
 const idOf = ({ id }: { id: number }) => id;
 
