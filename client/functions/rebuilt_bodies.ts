@@ -4,6 +4,7 @@ import { runtime } from "../../internal/js_runtime_compat.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { PACKAGE } from "../../runtime/modules/package_files.ts";
 import { bodyHash, withFields } from "./body_hash.ts";
+import { refusal } from "./function_refusals.ts";
 import { graphOfImport, moduleBody, uploadedGraph } from "./module_body.ts";
 import { isOwnEntry } from "./program/call_sites.ts";
 import { type External, isExternal } from "./program/module_outline.ts";
@@ -81,8 +82,8 @@ function sliceBodies(recipes: readonly Recipe[]): NamedFunctionBody[] {
   const { entry, texts } = slicesFor(recipes);
   const graph = uploadedGraph(entry, texts);
   if (Object.hasOwn(graph?.files ?? {}, runtime.mainModule) && !texts.has(runtime.mainModule)) {
-    throw new TypeError(
-      "Cannot send a function whose module imports the main module in a way that is not followed",
+    throw refusal(
+      "Cannot send a function to a worker: its module imports the main module; move what it needs to another",
     );
   }
   return recipes.map(({ root }, i) => {

@@ -148,6 +148,37 @@ for (const flags of [[], ["--allow-sys"]]) {
   });
 }
 
+Deno.test("A slice is refused where its statements would run in another order, or another number of times", async () => {
+  using folder = new Folder();
+  folder.file("ids.ts", "let last = 0; export const next = () => ++last;");
+  folder.file(
+    "seeded.ts",
+    'import * as fc from "fast-check"; fc.configureGlobal({ seed: 7 }); export const seed = () => fc.readConfigureGlobal().seed;',
+  );
+  const main = folder.file(
+    "main.ts",
+    `import { Client } from "${MOD}";
+    import { next } from "./ids.ts";
+    let [count, rate] = [0, 1];
+    function numbered() { const number = count++; return () => number; }
+    function atRate() { const now = rate; return () => now; }
+    function limited() { const limits = { upper: LIMIT }; return () => limits.upper; }
+    function hiding() { const LIMIT = 6; return () => LIMIT + limit(); }
+    const LIMIT = 5, limit = () => LIMIT;
+    const early = atRate();
+    rate = 2;
+    const id = next();
+    const options = { a: 1 };
+    if (import.meta.main) options.a = 2;
+    const { seed } = await import("./seeded.ts");
+    await using client = await Client.connect(Deno.args[0]);
+    const run = (fn) => Promise.try(() => client.submit(fn).result()).catch((error) => error.name);
+    const all = [limited(), seed, (numbered(), numbered()), early, () => id, () => options.a, hiding()];
+    console.log(JSON.stringify(await Promise.all(all.map(run))));`,
+  );
+  assertEquals(await outputOf(main, []), [5, 7, ...Array(5).fill("FunctionSourceError")]);
+});
+
 Deno.test("Copied and rebuilt variables work together, and a task has each once", async () => {
   using folder = new Folder();
   folder.file("deps.ts", 'export * from "acorn"; export * as path from "node:path";');

@@ -13,10 +13,11 @@ const STEPS_MAX = 5_000_000;
 /** The listeners that have not got a value yet, each followed by that value. */
 let pending: unknown[] = [];
 
-/** Passes values on until no cell grows. Returns false if that takes too long. */
-export function settle(): boolean {
+/** Runs `start`, and passes values on until no cell grows. Returns false if that takes too long. */
+export function settle(start: () => void): boolean {
   let steps = 0;
   try {
+    start();
     for (let batch = pending; batch.length > 0 && steps < STEPS_MAX; batch = pending) {
       pending = [];
       for (let i = 0; i < batch.length; i += 2) (batch[i] as (value: unknown) => void)(batch[i + 1]);
@@ -67,6 +68,14 @@ export class Cell {
   }
 }
 
+/** What a runner may do, apart from using the program's objects. */
+export type Deed =
+  | "effect" // it changes the world, such as a file
+  | "varying" // it reads what differs between runs, such as the clock
+  | "reads environment"
+  | "writes globals"
+  | "fixes state"; // it sends a function, or runs a block from which declarations are rebuilt
+
 /**
  * Who runs some code: a statement, the callbacks that it gives to other code, or the tasks. Each function is
  * analysed once for each runner that calls it.
@@ -74,18 +83,11 @@ export class Cell {
 export class Runner {
   readonly kind: "statement" | "callbacks" | "tasks";
   readonly statement: Site | undefined;
-  /** The runner of the enclosing statement, for a statement in a block. */
-  parent: Runner | undefined = undefined;
-  /** The first thing that it does to the world, such as writing a file. */
-  effect: Site | undefined = undefined;
-  /** The first thing that it reads which differs between runs, such as the clock. */
-  varying: Site | undefined = undefined;
-  readsEnvironment = false;
-  writesGlobals = false;
-  /** Whether it may give a function to a cluster. */
-  sends = false;
-  /** The runner that has the fields above: this one, unless it is a `twin`. */
+  /** The runner that this one stands for: itself, unless it is a `twin`. */
   readonly main: Runner;
+  /** The runners of the statements in the blocks that it runs. */
+  readonly #inner = new Set<Runner>();
+  readonly #deeds = new Map<Deed, Site>();
   #twin: Runner | undefined;
   #callbacks: Runner | undefined = undefined;
 
@@ -104,11 +106,24 @@ export class Runner {
     return this.main.#callbacks ??= new Runner("callbacks", this.statement);
   }
 
-  /** Returns the runners that run when this one does: itself, and those of the enclosing statements. */
-  withParents(): Runner[] {
+  /** Notes that `inner` runs whenever this runner does. */
+  include(inner: Runner): void {
+    this.main.#inner.add(inner);
+  }
+
+  /** Notes that it does something. */
+  does(deed: Deed, site: Site): void {
+    if (!this.main.#deeds.has(deed)) this.main.#deeds.set(deed, site);
+  }
+
+  /** Returns where it first does something, itself or in a block that it runs. */
+  find(deed: Deed): Site | undefined {
     const all = new Set([this.main]);
-    for (const { parent } of all) if (parent !== undefined) all.add(parent.main);
-    return [...all];
+    for (const runner of all) {
+      if (runner.#deeds.has(deed)) return runner.#deeds.get(deed);
+      for (const inner of runner.#inner) all.add(inner);
+    }
+    return undefined;
   }
 }
 
@@ -139,7 +154,7 @@ export interface Arguments {
 /** An object, a function, a variable, or any primitive. */
 export class Value {
   /**
-   * `primitive`, `variable`, `object`, `function`, `accessor`, `external`, or the name of a built-in class.
+   * `primitive`, `variable`, `object`, `function`, `get`, `set`, `external`, or the name of a built-in class.
    */
   readonly type: string;
   /** Who has created it; undefined for what exists without the program. */
@@ -243,7 +258,11 @@ export function read(value: Value, key: string, step: Step): Cell {
     return Cell.of(contentsOf(one === value ? value : one, stored, step.runner), one.base.property?.(key));
   });
   const result = found.map((one) =>
-    one.type === "accessor" ? one.base.call?.(step, Cell.of(value), { cells: [] }) : one
+    one.type === "get"
+      ? one.base.call?.(step, Cell.of(value), { cells: [] })
+      : one.type === "set"
+      ? undefined
+      : one
   );
   // Unknown properties, such as the length of a string, are primitives.
   return result.add(value.isBuiltIn && key === "buffer" ? value.buffer : PRIMITIVE);
@@ -258,7 +277,7 @@ export function write(value: Value, key: string, stored: Cell, step: Step): void
   if (key === "") return;
   chainOf(value).each((one) =>
     one !== PRIMITIVE && one.field(key).each((setter) => {
-      if (setter.type === "accessor") setter.base.call?.(step, Cell.of(value), { cells: [stored] });
+      if (setter.type === "set") setter.base.call?.(step, Cell.of(value), { cells: [stored] });
     })
   );
 }
@@ -277,7 +296,7 @@ export function compare(values: Cell, step: Step): void {
 
 /** Returns all properties or entries of an object. */
 export function entriesOf(value: Value, step: Step): Cell {
-  note(value, step, "list");
+  note(value, step, value.type === "Generator" ? "write" : "list");
   return read(value, "", step);
 }
 

@@ -37,7 +37,7 @@ const KEYS = " keys";
 export const ITERATES: RegExp =
   /^(?:map|flatMap|filter|forEach|reduce(?:Right)?|find(?:Last)?(?:Index)?|some|every|sort|toSorted)$/;
 /** Methods that change their object. */
-const MUTATES =
+export const MUTATES: RegExp =
   /^(?:push|pop|shift|unshift|splice|sort|reverse|fill|copyWithin|add|append|delete|clear|next|resize|transfer|getOrInsert\w*|set\w*)$/;
 const RETURNS_SELF = /^(?:sort|reverse|fill|copyWithin|add|set|subarray|valueOf)$/;
 const RETURNS_ENTRY = /^(?:get|at|pop|shift|find(?:Last)?|getOrInsert\w*|deref)$/;
@@ -107,6 +107,9 @@ function callBack(call: Call, values: Cell, args: Arguments): Cell {
 /** Calls a method that any value may have: that of a promise, or of a function. Undefined for other names. */
 export function callCommonMethod(self: Cell, call: Call): Cell | undefined {
   const [first, later] = [argumentOf(call, 0), { cells: call.cells.slice(1), rest: call.rest }];
+  // A built-in method is no value here, so its name shows what `[].push.apply(list, more)` does.
+  const [, borrowed = ""] = /\.(\w+)\.(?:call|apply|bind)$/.exec(call.file.textOf(calleeOf(call))) ?? [];
+  if (MUTATES.test(borrowed)) first.each((one) => one.isBuiltIn && write(one, "", argumentsOf(later), call));
   switch (call.method) {
     case "then":
     case "catch":
@@ -134,6 +137,11 @@ export function callCommonMethod(self: Cell, call: Call): Cell | undefined {
   }
 }
 
+/** Returns what a call calls. */
+export function calleeOf({ node }: Pick<Step, "node">): Step["node"] {
+  return "callee" in node ? node.callee : node;
+}
+
 function functionsIn(values: Cell): Cell {
   return values.map((value) => value.type === "function" || value.type === "external" ? value : undefined);
 }
@@ -159,12 +167,13 @@ export function callMethod(self: Value, call: Call): Cell | Value {
     const cells = method.startsWith("reduce") ? [results, entries, keys] : [entries, second, Cell.of(self)];
     results.add(callBack(call, argumentOf(call, 0), { cells }));
   }
-  if (MUTATES.test(method) || (method === "" && self.type !== "external")) {
+  if (MUTATES.test(method) || self.type === "Generator") {
     if (isMap) self.field(KEYS).add(argumentOf(call, 0));
     const added = method === "sort" || method === "delete" ? undefined : argumentsOf(call, isMap ? 1 : 0);
     // Entries may move to other indexes.
     write(self, "", Cell.of(added, isMap ? results : self.base.all), call);
   }
+  if (method === "encodeInto") given.each((target) => note(target, call, "write"));
   if (RETURNS_SELF.test(method)) return self;
   if (RETURNS_ENTRY.test(method)) return Cell.of(entries, method.includes("Insert") ? results : undefined);
   if (RETURNS_PRIMITIVE.test(method)) return PRIMITIVE;

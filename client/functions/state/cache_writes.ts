@@ -203,12 +203,15 @@ class Fill {
       (this.#store.value.type === "Identifier" && stored.includes(file.bindingOf(node))) ||
       file.textOf(node) === file.textOf(this.#store.value);
     const home = functionAround({ file, node: guard });
+    const hasResult = nodesIn(home ?? guard).some((node) =>
+      node.type === "ReturnStatement" && node.argument && functionAround({ file, node }) === home
+    );
     return nodesIn(guard).every((node) => {
       if (node === store || functionAround({ file, node }) !== home) return true;
       if (node.type === "ContinueStatement") {
         return this.#store.key !== undefined && literalOf(this.#store.value) === undefined;
       }
-      if (node.type === "ReturnStatement") return !node.argument || isEntry(node.argument);
+      if (node.type === "ReturnStatement") return node.argument ? isEntry(node.argument) : !hasResult;
       const target = node.type === "ExpressionStatement" ? rootOf(node.expression) : undefined;
       const binding = target && file.bindingOf(target);
       const isOuterLocal = binding?.isTopLevel === false &&

@@ -4,7 +4,7 @@
  * call decide whether it changes something.
  */
 
-import type { AnyNode } from "acorn";
+import { findCommandLine } from "../../../analysis/functions/command_line.ts";
 import { packageName } from "../../../runtime/modules/package_versions.ts";
 import { isOwnEntry } from "../program/call_sites.ts";
 import { type External, isProgramFile, outlineOf, type Site } from "../program/module_outline.ts";
@@ -23,6 +23,7 @@ import {
   argumentOf,
   argumentsOf,
   type Call,
+  calleeOf,
   callGlobal,
   callMethod,
   ITERATES,
@@ -56,12 +57,16 @@ const CLOCK = /dayjs|moment|\b(?:now|local|utc|today|startOfToday)$/;
 const CHANGES = /^(?:config(?:ure)?|insert\w*|register\w*|seed|set(?:[A-Z]\w*)?|use)$/;
 /** Functions and methods that change a package or its object if their result is dropped. */
 const CONFIGURES =
-  /^(?:add|config|defaults?$|define|disable|enable|extend|init|install|load|locale|mixin|plugin|register|seed|set|train|update|use)/;
+  /^(?:add|build|config|connect$|defaults?$|define|disable|enable|extend|fit|init|install|learn|load|locale|mixin|plugin|register|set|train|update|use)/;
 /** Functions and methods that are called for another effect than that. */
 const ACTS =
   /^(?:assert|expect|(?:each|forEach|times|log|trace|debug|info|warn|error|parse|close|end|destroy|quit|disconnect|release|listen|start|stop)$)|Sync$/;
-/** Methods that may change both the object and the world, so that they must not be repeated. */
-const EXECUTES = /^(?:exec|run|query|write|send|emit|publish)/;
+/** Methods that each thread must not repeat: they may change the world, or start a series of numbers. */
+const EXECUTES = /^(?:exec|run|query|write|send|emit|publish|seed$)/;
+/** Methods of the platform that fill a typed array among their arguments. */
+const FILLS = /\bread(?:Sync)?$|Fill|\bcopy$/;
+/** Methods that add entries to an array, or remove some. */
+export const RESIZES: RegExp = /^(?:push|pop|shift|unshift|splice)$/;
 /** Functions of lodash and its like that change their first argument. */
 const CHANGES_FIRST =
   /(?:lodash|underscore|es-toolkit).*\b(?:assign|defaults|extend|fill|merge|pull|remove|reverse|set|unset|update)\w*$/;
@@ -84,10 +89,8 @@ function platformNameOf({ url, path }: External): string | undefined {
 export function noteGetting({ source, runner: maker }: Value, step: Step): void {
   const name = source === undefined || maker !== undefined ? undefined : platformNameOf(source);
   if (name === undefined) return;
-  for (const runner of step.runner.withParents()) {
-    runner.readsEnvironment ||= ENVIRONMENT.test(name);
-    if (VARYING.test(name)) runner.varying ??= step;
-  }
+  if (ENVIRONMENT.test(name)) step.runner.does("reads environment", step);
+  if (VARYING.test(name)) step.runner.does("varying", step);
 }
 
 /** The values that come from outside the analysed files. */
@@ -134,7 +137,7 @@ export class Externals {
     const made = opaque(call.create("external", home), { url, path: [...isMade ? path.slice(0, 1) : path] });
     // Such a value may be an array. A Bag has the same methods, but its functions run in tasks.
     const mayBeArray = (isMade || url.endsWith(".json")) &&
-      (ITERATES.test(name) || /^(?:push|slice|concat|at|values|entries)$/.test(name));
+      (ITERATES.test(name) || RESIZES.test(name) || /^(?:slice|concat|at|values|entries)$/.test(name));
     const isInput = callee.base === this.input;
     if (mayBeArray && (home !== OWN || isInput || name === "forEach")) {
       return Cell.of(made, callMethod(callee, call));
@@ -144,11 +147,14 @@ export class Externals {
     }
     if (isProgramFile(url) && outlineOf(url) !== undefined) return this.#callOtherFile(url, made, call);
     const platformName = isMade ? undefined : platformNameOf({ url, path });
+    if (url.startsWith("node:") && FILLS.test(name)) {
+      argumentsOf(call).each((one) => one.isBuiltIn && note(one, call, "write"));
+    }
     if (platformName !== undefined) return this.#callPlatform(platformName, made, call);
     const words = `${home.replace(/^file:.*/, "")} ${isMade ? "" : path.join(".")}`;
     const isCreation = call.node.type === "NewExpression" || /seed|custom|\bv[35]$/i.test(words);
     if ((RANDOM.test(words) && !isCreation) || (call.cells.length === 0 && !isMade && CLOCK.test(words))) {
-      for (const runner of call.runner.withParents()) runner.varying ??= call;
+      call.runner.does("varying", call);
     }
     if (CHANGES_FIRST.test(words)) return this.#change(argumentOf(call, 0), call);
     return this.#callPackage(callee, name, made, call);
@@ -168,10 +174,10 @@ export class Externals {
 
   #callPlatform(name: string, made: Value, call: Call): Cell | Value {
     const isClock = name === "Date" && (call.cells.length === 0 || call.node.type !== "NewExpression");
-    for (const runner of call.runner.withParents()) {
-      if (isClock) runner.varying ??= call;
-      if (/^Deno\.env\.(?:set|delete)$|^addEventListener$/.test(name)) runner.writesGlobals = true;
-      if (!HARMLESS.test(name) && !/^(?:Date|performance|os|crypto)\b/.test(name)) runner.effect ??= call;
+    if (isClock) call.runner.does("varying", call);
+    if (/^Deno\.env\.(?:set|delete)$|^addEventListener$/.test(name)) call.runner.does("writes globals", call);
+    if (!HARMLESS.test(name) && !/^(?:Date|performance|os|crypto)\b/.test(name)) {
+      call.runner.does("effect", call);
     }
     const modelled = callGlobal(name, call);
     if (modelled !== undefined) return modelled;
@@ -181,6 +187,7 @@ export class Externals {
     if (/^(?:JSON\.parse|structuredClone)$/.test(name)) return unknownData(call);
     const isBuiltIn =
       /^(?:Date|RegExp|ArrayBuffer|Symbol|URL|URLSearchParams|Headers|TextEncoder|Intl\.\w+)$/;
+    if (name === "URL") call.create(name).field("searchParams").add(call.create("URLSearchParams"));
     if (isBuiltIn.test(name)) return call.create(name);
     made.field(" arguments").add(argumentsOf(call));
     return made;
@@ -191,19 +198,23 @@ export class Externals {
     const use = useOf(call);
     made.field(" arguments").add(argumentsOf(call));
     this.callAll(deepContentsOf(argumentsOf(call), call), { ...call, runner: call.runner.callbacks }, made);
-    if (name === "times") this.callAll(argumentsOf(call), call, made);
+    if (ITERATES.test(name) || /^(?:times|mapValues)$/.test(name)) {
+      this.callAll(argumentsOf(call), call, made);
+    }
     if (isMade && name === "" && call.cells.length === 0 && use === "used") {
       this.draws.set(callee.base, [...this.draws.get(callee.base) ?? [], call]);
     }
     const isNamed = CONFIGURES.test(name) && (name !== "default" || isMade);
+    const parsesCommandLine = /^parse(?:Async|Sync)?$/.test(name) &&
+      (call.cells.length === 0 || findCommandLine(call.node) !== undefined);
+    if (parsesCommandLine) call.runner.does("varying", call);
     const isUnknown = use === "dropped" && !ACTS.test(name);
-    if (use === "used" ? CHANGES.test(name) && call.method !== "" : isNamed || isUnknown) {
-      note(callee, call, "write", EXECUTES.test(name) ? "executes" : name);
+    const isNamedChange = use === "used" ? CHANGES.test(name) && call.method !== "" : isNamed || isUnknown;
+    if (isNamedChange || parsesCommandLine) {
+      note(callee, call, "write", name);
       if (!isMade) argumentOf(call, 0).each((one) => one.type !== "function" && note(one, call, "write"));
     }
-    if (use !== "used" && !isNamed && (!isUnknown || EXECUTES.test(name))) {
-      for (const runner of call.runner.withParents()) runner.effect ??= call;
-    }
+    if (EXECUTES.test(name) || (use !== "used" && !isNamed && !isUnknown)) call.runner.does("effect", call);
     return made;
   }
 
@@ -217,7 +228,9 @@ export class Externals {
     keep(given, call);
     this.callAll(given, { ...call, runner: this.tasks }, this.input);
     if (name === "closure" || name === "readOnly") return call.cells.at(-1) ?? made;
-    if (!PREPARES.test(name)) noteSending(given, call);
+    if (PREPARES.test(name)) return made;
+    call.runner.does("effect", call);
+    noteSending(given, call);
     return made;
   }
 
@@ -225,16 +238,13 @@ export class Externals {
     const given = deepContentsOf(argumentsOf(call), call);
     given.each((value) => value.base.call === undefined && note(value, call, "escape", "", url));
     this.callAll(given, { ...call, runner: call.runner.callbacks }, made);
-    noteSending(given, call, false);
+    noteSending(given, call);
     return made;
   }
 }
 
-function noteSending(given: Cell, call: Call, isEffect = true): void {
-  for (const runner of call.runner.withParents()) {
-    if (isEffect) runner.effect ??= call;
-    given.each((value) => runner.sends ||= value.type === "function");
-  }
+function noteSending(given: Cell, call: Call): void {
+  given.each((value) => value.type === "function" && call.runner.does("fixes state", call));
 }
 
 /** Makes `value` an object of external code, whose properties are not told from it. */
@@ -242,10 +252,6 @@ function opaque(value: Value, source: External): Value {
   value.source ??= source;
   value.property ??= () => value;
   return value;
-}
-
-function calleeOf({ node }: Site): AnyNode {
-  return "callee" in node ? node.callee : node;
 }
 
 /** Tells what happens to the result of a call. In a chain of calls, it is that of the last one. */
@@ -258,7 +264,7 @@ function useOf({ file, node }: Site): "used" | "dropped" | "awaited" {
     else if (outer.type === "UnaryExpression" && outer.operator === "void") return use;
     else if (outer.type === "ArrowFunctionExpression") {
       const caller = file.parentOf(outer);
-      return caller !== undefined && /\.forEach$/.test(file.textOf(calleeOf({ file, node: caller })))
+      return caller !== undefined && /\.forEach$/.test(file.textOf(calleeOf({ node: caller })))
         ? use
         : "used";
     } else {

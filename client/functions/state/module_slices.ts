@@ -6,8 +6,9 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { AnyNode } from "acorn";
-import { nodesIn, stringOf } from "../../../analysis/functions/ast_helpers.ts";
+import { isFunctionNode, nodesIn, stringOf } from "../../../analysis/functions/ast_helpers.ts";
 import { withMapOf } from "../../../runtime/modules/source_maps.ts";
+import { refusal } from "../function_refusals.ts";
 import { isExternal, type ModuleOutline, type Site } from "../program/module_outline.ts";
 import type { FileParts } from "./reached_code.ts";
 import { reachOf, type Recipe, type Root } from "./state_rule.ts";
@@ -30,7 +31,7 @@ export function exportNameOf(root: Site): string | undefined {
 /**
  * Returns the modules for the roots of one task. They share each declaration.
  *
- * @throws {SyntaxError} If declarations from several blocks have one name.
+ * @throws {FunctionSourceError} If declarations from several blocks have one name.
  */
 export function slicesFor(recipes: readonly Recipe[]): Slices {
   const roots = recipes.map(({ root }) => root);
@@ -49,8 +50,12 @@ export function slicesFor(recipes: readonly Recipe[]): Slices {
     );
   }
   const entry = `${[...reach.files.keys()][0]?.url}?declarations`;
+  const loaded = new Set([
+    ...recipes.flatMap(({ order }) => order),
+    ...configuration.map(({ file }) => file),
+  ]);
   const lines = [
-    ...new Set(configuration.map(({ file }) => `import ${specifierOf(file.url, entry)};`)),
+    ...Array.from(loaded, ({ url }) => `import ${specifierOf(url, entry)};`),
     ...roots.map((root, i) => {
       const [url, name] = isExternal(root)
         ? [root.url, root.path[0]]
@@ -112,8 +117,14 @@ function textOf(
   }
   if (parts !== undefined) checkNames(file, statements, roots);
   let [text, at] = ["", 0];
+  // A block runs after the top-level statements that it needs, also if these stand below its function.
+  const last = Math.max(
+    ...statements.map((node) => isEager(node) && file.parentOf(node) === file.program ? node.start : 0),
+  );
+  const isEarly = (node: AnyNode) =>
+    node.start < last && isEager(node) && file.ancestorsOf(node).some(isFunctionNode);
   for (const [node, before, after] of pieces.sort(([a], [b]) => a.start - b.start)) {
-    if (node.start < at) { // it is inside another piece
+    if (node.start < at || isEarly(node)) { // it is inside another piece, or must run later
       trailer.push(before + file.textOf(node) + after);
       continue;
     }
@@ -123,6 +134,11 @@ function textOf(
     at = node.end;
   }
   return [text, ...trailer].join("\n");
+}
+
+/** Whether it matters when a statement or an expression runs. */
+function isEager(node: AnyNode): boolean {
+  return !isFunctionNode("declaration" in node ? node.declaration : node);
 }
 
 function localName(name: string): string {
@@ -183,7 +199,9 @@ function checkNames(file: ModuleOutline, statements: readonly AnyNode[], roots: 
       return binding.isTopLevel || (declared !== undefined && "node" in declared && declared.node === piece);
     };
     if (pieces.some((piece) => nodesIn(piece).some((node) => isOther(node, piece)))) {
-      throw new SyntaxError(`it needs two variables that are both named "${variable.name}"`);
+      throw refusal(
+        `Cannot send a function to a worker: it needs two variables that are both named "${variable.name}"; rename one`,
+      );
     }
   }
 }

@@ -10,7 +10,7 @@
  */
 
 import type { AnyNode } from "acorn";
-import { identifierOf, idOf } from "../../../analysis/functions/ast_helpers.ts";
+import { identifierOf, idOf, isCall, nameOf } from "../../../analysis/functions/ast_helpers.ts";
 import { findCommandLine } from "../../../analysis/functions/command_line.ts";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import {
@@ -24,7 +24,7 @@ import {
 } from "../program/module_outline.ts";
 import { type Access, PRIMITIVE, type Runner, type Value } from "./abstract_heap.ts";
 import { completesFill, findNonCacheWrite, functionAround } from "./cache_writes.ts";
-import { GLOBAL, homeOf, OWN } from "./external_calls.ts";
+import { GLOBAL, homeOf, OWN, RESIZES } from "./external_calls.ts";
 import { importersOf, programRoots } from "./importers.ts";
 import { Reach, withImports } from "./reached_code.ts";
 import { ValueFlow } from "./value_flow.ts";
@@ -35,11 +35,13 @@ export type Root = Variable | Site | External;
 /** The code that a worker must run to have a root. */
 export interface Recipe {
   readonly root: Root;
-  /** The statements that configure something, in the order of the program's files. */
+  /** The statements that configure something. */
   readonly configuration: readonly Site[];
   /** Those of them that configure a package. */
   readonly ofPackages: ReadonlySet<AnyNode>;
   readonly reach: Reach;
+  /** The reached files that the program loads at its start, in the order in which they run. */
+  readonly order: readonly ModuleOutline[];
   /** The files whose top level has no other effect, so that they are imported as they are. */
   readonly wholeFiles: ReadonlySet<ModuleOutline>;
   /** The variables that tasks assign to. */
@@ -89,7 +91,12 @@ const flows = new Map<string, ValueFlow>();
  * @param user The function that is sent, if that is not the root. It may use the root in any way.
  */
 export function judge(root: Root, user?: Site): Verdict {
-  return new Judgement(root, user).verdict();
+  try {
+    return new Judgement(root, user).verdict();
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return { obstacle: TOO_LARGE, isFromEnvironment: false }; // its syntax is nested deeper than the stack
+  }
 }
 
 /** Returns the code that some roots and statements need. */
@@ -136,21 +143,23 @@ class Judgement {
       obstacle = this.#flow.isComplete ? this.#findImpure() ?? this.#findChanged() : TOO_LARGE;
       if (obstacle !== undefined) break;
     }
-    const isFromEnvironment = this.#isFromEnvironment(this.#root, new Set());
+    const isFromEnvironment = this.#isFromEnvironment(this.#root);
     if (obstacle !== undefined) return { obstacle, isFromEnvironment };
-    const order = withImports(
-      programRoots().flatMap((url) => outlineOf(url) ?? []),
-      (file) => this.#flow.has(file),
-    );
-    const configuration = this.#configuration.toSorted((a, b) =>
-      order.indexOf(a.file) - order.indexOf(b.file)
-    );
+    const order = this.#loadedWith().filter((file) => this.#reach.files.has(file));
     const [root, reach, wholeFiles, assigned] = [this.#root, this.#reach, this.#whole, this.#assigned];
-    const [ofPackages, hasCache] = [this.#ofPackages, this.#hasCache];
+    const [configuration, ofPackages, hasCache] = [this.#configuration, this.#ofPackages, this.#hasCache];
     return {
-      recipe: { root, configuration, ofPackages, reach, wholeFiles, assigned, hasCache },
+      recipe: { root, configuration, ofPackages, reach, order, wholeFiles, assigned, hasCache },
       isFromEnvironment,
     };
+  }
+
+  /** Returns the analysed files that are sure to have run, in their order. */
+  #loadedWith(): ModuleOutline[] {
+    const roots = programRoots().flatMap((url) => outlineOf(url) ?? []);
+    // A module that the program imports later has run too, if the root comes from it.
+    const own = isExternal(this.#root) ? [] : [this.#root.file];
+    return withImports([...roots, ...own], (file) => this.#flow.has(file));
   }
 
   #analyse(): void {
@@ -199,36 +208,28 @@ class Judgement {
 
   #hasNoEffect(file: ModuleOutline): boolean {
     return file.url !== runtime.mainModule &&
-      file.program.body.every((node) => this.#flow.runnerOf({ file, node }).effect === undefined);
+      file.program.body.every((node) => this.#flow.runnerOf({ file, node }).find("effect") === undefined);
   }
 
-  #isFromEnvironment(root: Root, seen: Set<AnyNode>): boolean {
+  #isFromEnvironment(root: Root): boolean {
     if (
       isExternal(root) || root.file.url === runtime.mainModule ||
       root.file.parentOf(root.node)?.type !== "Program"
     ) {
       return false;
     }
-    if (seen.has(root.node) || "name" in root && /Function|Class/.test(root.value?.type ?? "")) return false;
-    seen.add(root.node);
-    const { readsEnvironment } = this.#flow.runnerOf(root);
-    return readsEnvironment ||
-      reachOf([root]).statements.some((one) =>
-        one.file.url !== runtime.mainModule && this.#flow.runnerOf(one).readsEnvironment
-      );
+    if ("name" in root && /Function|Class/.test(root.value?.type ?? "")) return false;
+    return reachOf([root]).statements.some((one) =>
+      one.file.url !== runtime.mainModule && this.#flow.runnerOf(one).find("reads environment") !== undefined
+    );
   }
 
   #findImpure(): Obstacle | undefined {
     for (const statement of this.#reach.statements) {
-      const { effect, varying } = this.#flow.runnerOf(statement);
-      if (effect === undefined && varying === undefined) continue;
-      const setting = this.#settings.get(statement.node);
-      if (setting !== undefined) return { ...setting, input: this.#nameOf(statement) };
-      return {
-        reason: effect ? "effect" : "varying",
-        name: this.#nameOf(statement),
-        site: effect ?? varying,
-      };
+      for (const reason of IMPURE) {
+        const site = this.#flow.runnerOf(statement).find(reason);
+        if (site !== undefined) return { reason, name: this.#nameOf(statement), site };
+      }
     }
     const sites = [...this.#reach.statements, ...isExternal(this.#root) ? [] : [this.#root]];
     const site = sites.find(({ node }) => findCommandLine(node) !== undefined);
@@ -262,10 +263,11 @@ class Judgement {
     }
     for (const [{ all, prototypes, captured }, name] of state) {
       for (const { base } of [...all.values, ...prototypes.values, ...captured]) {
-        // What a task has got from elsewhere and stored is its own affair.
-        const isForeign = base === PRIMITIVE ||
-          (base.type === "external" && base.runner?.kind !== "statement");
-        if (!isForeign && !state.has(base)) state.set(base, name);
+        if (
+          base !== PRIMITIVE && !state.has(base) && (base.type !== "external" || base.runner !== undefined)
+        ) {
+          state.set(base, name);
+        }
       }
     }
     return state;
@@ -279,7 +281,12 @@ class Judgement {
 
   #findChanged(): Obstacle | undefined {
     for (const [value, name] of this.#state()) {
-      const obstacle = this.#checkWrites(value, name) ?? this.#checkIdentity(value, name);
+      // What a task has got from elsewhere and stored is its own affair.
+      const isForeign = value.type === "external" && value.runner !== undefined &&
+        value.runner.kind !== "statement";
+      const obstacle = isForeign
+        ? undefined
+        : this.#checkWrites(value, name) ?? this.#checkIdentity(value, name);
       if (obstacle !== undefined) return obstacle;
       const draw = this.#flow.externals.draws.get(value)?.find(({ runner }) => this.#isTask(runner));
       if (draw !== undefined) return { reason: "draws", name, site: draw };
@@ -292,12 +299,15 @@ class Judgement {
     const ofTasks = new Set(accesses.filter(({ runner }) => this.#isTask(runner)).map(({ node }) => node));
     for (const { to } of accesses) if (to !== undefined) this.#others.add(outlineOf(to) as ModuleOutline);
     const all = accesses.filter(({ kind }) => kind === "write");
-    const writes = all.filter((write) => !this.#isRebuilt(write.runner) || write.key === "executes");
     const isPackage = value.type === "external" || value.runner === undefined;
-    // The state inside a package's object belongs to each thread.
-    const unexplained = isPackage ? writes.filter(({ node }) => !ofTasks.has(node)) : writes;
-    for (const [key, group] of Map.groupBy(unexplained, ({ key }) => key)) {
-      const isUsedByTasks = !isPackage && group.some(({ node }) => ofTasks.has(node));
+    // The state inside a package's object belongs to each thread, but the user's code must not count in it.
+    const writes = all.filter((write) =>
+      isPackage && ofTasks.has(write.node)
+        ? accumulates(write)
+        : !this.#isRebuilt(write.runner) || !this.#runsOnce(write, value)
+    );
+    for (const [key, group] of Map.groupBy(writes, ({ key }) => key)) {
+      const isUsedByTasks = group.some(({ node }) => ofTasks.has(node));
       const settings = group.filter((write) => !ofTasks.has(write.node) && this.#configures(write, value));
       for (const site of settings) {
         const [statement, known] = [site.runner.statement as Site, this.#reach.statements.length];
@@ -311,10 +321,11 @@ class Judgement {
         !isPackage && !this.#isRebuilt(value.runner as Runner) && completesFill(write, this.#flow);
       const rest = group.filter((write) => !settings.includes(write) && !isSetUp(write));
       if (rest.length === 0) continue;
-      const wrong = isUsedByTasks ? findNonCacheWrite(value, rest, this.#flow) : rest[0];
+      const mayBeCache = !isPackage && (isUsedByTasks || rest.every(({ runner }) => this.#isRebuilt(runner)));
+      const wrong = mayBeCache ? findNonCacheWrite(value, rest, this.#flow) : rest[0];
       if (wrong !== undefined) {
         return {
-          reason: isUsedByTasks && ofTasks.has(wrong.node) ? "task changes" : "program changes",
+          reason: ofTasks.has(wrong.node) ? "task changes" : "program changes",
           name,
           site: wrong,
         };
@@ -339,26 +350,26 @@ class Judgement {
     this.#reach.addStatement(statement);
   }
 
-  /**
-   * Whether a write is made by a statement that has run before any task, and that a worker can repeat once.
-   */
-  #configures({ runner, key }: Access, { runner: creator }: Value): boolean {
-    if (runner.kind !== "statement" || runner.effect !== undefined || runner.varying !== undefined) {
-      return false;
-    }
+  /** Whether a write is made by a statement that has run before any task, and that a worker can repeat. */
+  #configures(write: Access, value: Value): boolean {
+    const { runner } = write;
+    if (runner.kind !== "statement" || !isPure(runner) || !this.#runsOnce(write, value)) return false;
     const { file, node } = runner.statement as Site;
     const block = file.parentOf(node) as AnyNode & { readonly body: readonly AnyNode[] };
-    const earlier = block.body.slice(0, block.body.indexOf(node) + 1);
-    if (key === "executes" || earlier.some((one) => this.#flow.runnerOf({ file, node: one }).sends)) {
-      return false;
-    }
-    const home = creator?.statement;
-    if (home !== undefined && home.file.parentOf(home.node) === block) return true;
-    const roots = programRoots().flatMap((url) => outlineOf(url) ?? []);
-    const isLoaded = withImports(roots, (one) => this.#flow.has(one)).includes(file);
-    // Only a module is sure to run once in a thread, however many functions need it.
-    return block.type === "Program" && isLoaded &&
-      (home === undefined || this.#isWhole(file));
+    const isLate = block.body.slice(0, block.body.indexOf(node) + 1).some((one) => {
+      const earlier = this.#flow.runnerOf({ file, node: one });
+      return earlier.find("fixes state") ?? earlier.callbacks.find("fixes state");
+    });
+    return !isLate && (block === blockOf(value) || this.#loadedWith().includes(file));
+  }
+
+  /** Whether a statement changes an object once, in the program and in a thread. */
+  #runsOnce({ runner }: Access, value: Value): boolean {
+    const { file, node } = runner.statement as Site;
+    const block = file.parentOf(node) as AnyNode;
+    // Each slice that needs a statement runs it, but all slices share the modules that are imported whole.
+    return block === blockOf(value) ||
+      (block.type === "Program" && (blockOf(value) === undefined || this.#isWhole(file)));
   }
 
   /** A rebuilt object is not the one that an argument or a copied variable has. */
@@ -384,8 +395,8 @@ class Judgement {
     );
     for (const file of files) {
       for (const node of file.program.body) {
-        const { writesGlobals, effect, varying } = flow.runnerOf({ file, node });
-        if (writesGlobals && !effect && !varying && !this.#reach.has({ file, node })) {
+        const runner = flow.runnerOf({ file, node });
+        if (runner.find("writes globals") && isPure(runner) && !this.#reach.has({ file, node })) {
           this.#include({ file, node });
         }
       }
@@ -399,6 +410,24 @@ class Judgement {
 }
 
 const TOO_LARGE: Obstacle = { reason: "too large", name: "", site: undefined };
+
+const IMPURE = ["effect", "varying"] as const;
+
+function isPure(runner: Runner): boolean {
+  return IMPURE.every((deed) => runner.find(deed) === undefined);
+}
+
+/** Returns the block or file whose statement has created a value. */
+function blockOf({ runner }: Value): AnyNode | undefined {
+  return runner?.statement?.file.parentOf(runner.statement.node);
+}
+
+/** Whether a write builds on what was there, as `++`, `+=` and `push` do. */
+function accumulates({ node }: Site): boolean {
+  if (isCall(node)) return RESIZES.test(nameOf(node.callee));
+  return node.type === "UpdateExpression" ||
+    (node.type === "AssignmentExpression" && !/^(?:\?\?|\|\|)?=$/.test(node.operator));
+}
 
 function blockIdOf({ file, node }: Site): string {
   const block = file.parentOf(node);

@@ -105,24 +105,27 @@ export class ValueFlow {
   /** @param blocks The blocks whose statements get runners of their own, like those of a file. */
   constructor(files: ReadonlySet<ModuleOutline>, blocks: ReadonlySet<AnyNode>) {
     [this.#files, this.#blocks] = [files, blocks];
-    for (const file of files) {
-      for (const node of file.program.body) {
-        const runner = this.runnerOf({ file, node });
-        const scope = {
-          outer: undefined,
-          runner,
-          variables: new Map(),
-          self: new Cell(),
-          results: new Cell(),
-        };
-        this.#evaluate(node, { file, scope, runner });
+    this.#settle(() => {
+      for (const file of files) {
+        for (const node of file.program.body) {
+          const runner = this.runnerOf({ file, node });
+          const scope = {
+            outer: undefined,
+            runner,
+            variables: new Map(),
+            self: new Cell(),
+            results: new Cell(),
+          };
+          this.#evaluate(node, { file, scope, runner });
+        }
       }
-    }
-    this.#settle();
+    });
   }
 
-  #settle(): void {
-    this.isComplete = settle() && this.isComplete;
+  #settle(start: () => void): void {
+    if (!this.isComplete) return;
+    this.isComplete = false; // it stays so if the analysis throws
+    this.isComplete = settle(start);
   }
 
   /** Whether a file is analysed. */
@@ -158,16 +161,16 @@ export class ValueFlow {
     const { tasks, input } = this.externals;
     const calls = this.invocations.get("value" in site && site.value ? site.value : site.node);
     if (calls?.some(({ runner }) => runner.kind === "tasks")) return;
-    this.externals.callAll(Cell.of(...this.valuesOf(site)), { ...site, runner: tasks }, input);
-    this.#settle();
+    this.#settle(() =>
+      this.externals.callAll(Cell.of(...this.valuesOf(site)), { ...site, runner: tasks }, input)
+    );
   }
 
   /** Adds that code without a file, as in a REPL, calls these functions and changes this data. */
   expose(values: readonly Value[], site: Site): void {
     const step = { ...site, runner: new Runner("callbacks") };
-    this.externals.callAll(Cell.of(...values), step, this.externals.input);
     for (const value of values) if (value.base.call === undefined) note(value, step, "write");
-    this.#settle();
+    this.#settle(() => this.externals.callAll(Cell.of(...values), step, this.externals.input));
   }
 
   #evaluate(node: MaybeNode, frame: Frame): Cell {
@@ -176,7 +179,7 @@ export class ValueFlow {
     const of = (inner: MaybeNode) => this.#evaluate(inner, frame);
     if (isFunctionNode(node) || isClassNode(node)) {
       const made = Cell.of(isClassNode(node) ? this.#class(node, frame) : this.#function(node, frame));
-      if (node.id) this.#assign(node.id, made, stepAt(node, frame), frame);
+      if (node.type !== "FunctionExpression") this.#assign(node.id, made, stepAt(node, frame), frame);
       return made;
     }
     const step = stepAt(node, frame);
@@ -267,9 +270,10 @@ export class ValueFlow {
       }
       case "BlockStatement":
         if (!this.#blocks.has(node) || frame.runner.kind === "tasks") break;
+        frame.runner.does("fixes state", step);
         for (const statement of node.body) {
           const runner = this.runnerOf({ file, node: statement });
-          runner.parent ??= frame.runner;
+          frame.runner.include(runner);
           this.#evaluate(statement, { ...frame, runner });
         }
         return new Cell();
@@ -293,8 +297,12 @@ export class ValueFlow {
         return of(node.declaration);
       case "LabeledStatement":
         return of(node.body);
+      case "MetaProperty": // a worker has another main module
+        if (file.url === runtime.mainModule && keyOf(file.parentOf(node) as AnyNode) === "main") {
+          frame.runner.does("varying", { file, node: file.parentOf(node) as AnyNode });
+        }
+        return Cell.of(PRIMITIVE);
       case "Literal":
-      case "MetaProperty":
       case "BreakStatement":
       case "ContinueStatement":
       case "ExportAllDeclaration":
@@ -409,7 +417,7 @@ export class ValueFlow {
         this.#evaluate(target.object, frame).each((object) => {
           write(object, key, values, step);
           if (object.source?.url === GLOBAL && object.runner === undefined) {
-            step.runner.main.writesGlobals = true;
+            step.runner.does("writes globals", step);
           }
         });
         break;
@@ -451,9 +459,9 @@ export class ValueFlow {
 
   /** Adds a property, a method or a field to an object. */
   #define(object: Value, member: AnyNode & { readonly value?: MaybeNode }, frame: Frame): void {
-    const isAccessor = "kind" in member && (member.kind === "get" || member.kind === "set");
-    const values = isAccessor && isFunctionNode(member.value)
-      ? Cell.of(this.#function(member.value, frame, "accessor"))
+    const kind = "kind" in member ? member.kind : undefined;
+    const values = (kind === "get" || kind === "set") && isFunctionNode(member.value)
+      ? Cell.of(this.#function(member.value, frame, kind))
       : this.#evaluate(member.value, frame);
     keep(values, stepAt(member, frame));
     object.field(this.#keyOf(member, frame)).add(values);
@@ -486,7 +494,7 @@ export class ValueFlow {
 
   #function(node: FunctionNode, outer: Frame, type = "function"): Value {
     const isArrow = node.type === "ArrowFunctionExpression";
-    const fn = this.#callable(node, outer, type, (frame) => {
+    const fn: Value = this.#callable(node, outer, type, (frame) => {
       const { scope, file } = frame;
       const parameters = node.params.map((pattern) =>
         this.#assign(pattern, new Cell(), stepAt(pattern, frame), frame)
@@ -495,9 +503,11 @@ export class ValueFlow {
       const step = stepAt(node, frame);
       const name = isArrow || !file.textOf(node).includes("arguments") ? undefined : argumentsIn(node, file);
       this.#assign(name, Cell.of(arrayOf(all, step, "arguments")), step, frame);
+      if (node.type === "FunctionExpression") this.#assign(node.id, Cell.of(fn), step, frame);
       const body = this.#evaluate(node.body, frame);
       scope.results.add(node.body.type === "BlockStatement" ? PRIMITIVE : body);
-      const result = node.generator ? Cell.of(arrayOf(scope.results, step)) : scope.results;
+      if (node.generator) write(step.create("Generator"), "", scope.results, step);
+      const result = node.generator ? Cell.of(step.create("Generator")) : scope.results;
       return (self, args) => {
         if (!isArrow) scope.self.add(self);
         if (name !== undefined) all.add(argumentsOf(args));
@@ -508,7 +518,8 @@ export class ValueFlow {
       };
     });
     if (
-      /^(?:async\s+)?function\b/.test(outer.file.textOf(node)) && /\bthis\b/.test(outer.file.textOf(node))
+      /^(?:async\s+)?function\b/.test(outer.file.textOf(node)) &&
+      (/\bthis\b/.test(outer.file.textOf(node)) || outer.file.code.includes(`${node.id?.name}.prototype`))
     ) {
       fn.field("prototype").add(new Value("object", outer.runner));
     }

@@ -94,6 +94,19 @@ export const REBUILT: Readonly<Record<string, StateCase>> = {
   behindMain: ["let n = 7; export const task = () => n; if (import.meta.main) n = Number(Deno.args[1]);"],
   unreadArguments: ["export const flags = Deno.args; const n = 8; export const task = () => n;"],
   unreadEffect: ["if (Deno.args[1] !== '42') Deno.exit(1); const n = 8; export const task = () => n;"],
+  accessors: [
+    "class T { #r = 2; get r() { return this.#r; } set r(r) { this.#r = r; } } const t = new T(); export const task = (n) => n * t.r;",
+  ],
+  searchParams: [
+    "const url = new URL('http://a.test'); url.searchParams.set('q', '1'); export const task = () => url.href; await Deno.stat(new URL(import.meta.url));",
+  ],
+  oldStyleClass: [
+    "function P() {} P.prototype.k = 2; export const task = () => new P().k; await Deno.stat(new URL(import.meta.url));",
+  ],
+  memoAtLoad: [
+    `import { task as square } from "./memo.ts"; const nine = square(3); export const task = (n) => n + nine;
+    await Deno.stat(new URL(import.meta.url));`,
+  ],
   awaits: ["const n = await 9; export function task(): number { return n; }"],
 };
 
@@ -131,6 +144,21 @@ export const CHANGED_BY_PROGRAM: Readonly<Record<string, StateCase>> = {
   view: [
     "export const t = new Uint8Array(2); export const task = () => t[0];",
     `new DataView(t()).setUint8(0, ${SET}); function t() { return m.t.buffer; }`,
+    '"t"',
+  ],
+  borrowedMethod: [
+    "export const t = [1]; export const task = () => t.length;",
+    "[].push.apply(m.t, Deno.args)",
+    '"t"',
+  ],
+  filledBuffer: [
+    "export const t = new Uint8Array(2); export const task = () => t[0];",
+    "new TextEncoder().encodeInto(Deno.args[1], m.t)",
+    '"t"',
+  ],
+  recursion: [
+    "export const t = { next: { a: 1 } }; export const task = () => t.next.a;",
+    `(function walk(x, isLast) { if (isLast) x.a = ${SET}; else walk(x.at, true); })({ at: m.t.next })`,
     '"t"',
   ],
   reassigned: [
@@ -261,6 +289,26 @@ export const CHANGED_BY_TASKS: Readonly<Record<string, StateCase>> = {
     '"done"',
   ],
   sorted: ["const t = [3, 1, 2]; export const task = () => [t[0], t.sort()[0]];", "", '"t"'],
+  skipped: [
+    "const seen = new Map(); export function task(n) { if (seen.has(n)) return; seen.set(n, n * 2); return n; }",
+    "",
+    '"seen"',
+  ],
+  consumed: [
+    "function* ids() { for (let i = 0;; i++) yield i; } const it = ids(); export function task() { const [id] = it; return id; }",
+    "",
+    '"it"',
+  ],
+  inBuffer: [
+    'import { Buffer } from "node:buffer"; const b = Buffer.alloc(1); export const task = () => ++b[0];',
+    "",
+    '"b"',
+  ],
+  lazyOfPackage: [
+    'import * as fc from "fast-check"; let draw; export const task = () => (draw ??= fc.memo(() => 1))();',
+    "",
+    '"draw"',
+  ],
   ofPackage: [
     'import * as fc from "fast-check"; const draw = fc.memo(() => 1); export const task = () => draw();',
     "",
