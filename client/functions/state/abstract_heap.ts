@@ -7,54 +7,75 @@
 import type { AnyNode } from "acorn";
 import type { External, Site } from "../program/module_outline.ts";
 
-/** Maximum number of values that one analysis passes on. This takes a few seconds. */
-const STEPS_MAX = 5_000_000;
+/** Maximum work of one pass, in values that are passed on. This takes a second or two. */
+const STEPS_MAX = 10_000_000;
+/** The work of creating a cell, in the same unit. */
+const CELL_STEPS = 20;
+/** Maximum number of values that a cell searches without a `Set`. Most cells have one value, or none. */
+const FEW = 8;
 
-/** The listeners that have not got a value yet, each followed by that value. */
-let pending: unknown[] = [];
+/** The cells that have values which a subscriber has not got yet. */
+let pending: Cell[] = [];
+let steps = 0;
 
 /** Runs `start`, and passes values on until no cell grows. Returns false if that takes too long. */
 export function settle(start: () => void): boolean {
-  let steps = 0;
+  steps = 0;
   try {
     start();
-    for (let batch = pending; batch.length > 0 && steps < STEPS_MAX; batch = pending) {
+    for (let batch = pending; batch.length > 0; batch = pending) {
       pending = [];
-      for (let i = 0; i < batch.length; i += 2) (batch[i] as (value: unknown) => void)(batch[i + 1]);
-      steps += batch.length / 2;
+      for (const cell of batch) cell.passOn();
+      if (steps > STEPS_MAX) return false;
     }
-    return pending.length === 0;
+    return true;
   } finally {
     pending = [];
   }
 }
 
+/** What gets the values of a cell, and how many it has got. */
+interface Subscriber {
+  readonly target: Cell | ((value: Value) => void);
+  count: number;
+}
+
 /** A growing set of values. */
 export class Cell {
-  readonly values: Set<Value> = new Set();
-  readonly #listeners: ((value: Value) => void)[] = [];
+  readonly values: Value[] = [];
+  readonly #subscribers: Subscriber[] = [];
+  #members: Set<Value> | undefined = undefined;
+  /** The cells whose values it gets. */
+  #sources: Set<Cell> | undefined = undefined;
+  #isPending = false;
+
+  constructor() {
+    steps += CELL_STEPS;
+  }
 
   /** Returns a new cell with these values, and with those of these cells. */
   static of(...parts: readonly (Value | Cell | undefined)[]): Cell {
     const cell = new Cell();
-    for (const part of parts) if (part !== undefined) cell.add(part);
+    for (const part of parts) {
+      if (part instanceof Cell) part.#subscribe(cell);
+      else if (part !== undefined) cell.#take(part);
+    }
     return cell;
   }
 
   /** Adds a value, or all present and future values of a cell. */
   add(value: Value | Cell): this {
-    if (value instanceof Cell) value.each((one) => this.add(one));
-    else if (!this.values.has(value)) {
-      this.values.add(value);
-      for (const listener of this.#listeners) pending.push(listener, value);
+    if (!(value instanceof Cell)) this.#take(value);
+    else if (!this.#sources?.has(value)) {
+      (this.#sources ??= new Set()).add(value);
+      value.#subscribe(this);
     }
     return this;
   }
 
   /** Has {@linkcode settle} call `listener` with each present and future value. */
   each(listener: (value: Value) => void): void {
-    this.#listeners.push(listener);
-    for (const value of this.values) pending.push(listener, value);
+    this.#subscribe(listener);
   }
 
   /** Returns a cell with all that `convert` gives for the values of this one. */
@@ -65,6 +86,37 @@ export class Cell {
       if (result !== undefined) cell.add(result);
     });
     return cell;
+  }
+
+  /** Gives each subscriber the values that it lacks. */
+  passOn(): void {
+    const { values } = this;
+    this.#isPending = false;
+    for (const subscriber of this.#subscribers) {
+      const { target } = subscriber;
+      for (steps++; subscriber.count < values.length && steps <= STEPS_MAX; steps++) {
+        const value = values[subscriber.count++] as Value;
+        if (typeof target === "function") target(value);
+        else target.#take(value);
+      }
+    }
+  }
+
+  #take(value: Value): void {
+    if (this.#members?.has(value) ?? this.values.includes(value)) return;
+    if (this.values.push(value) > FEW) (this.#members ??= new Set(this.values)).add(value);
+    this.#schedule();
+  }
+
+  #subscribe(target: Subscriber["target"]): void {
+    this.#subscribers.push({ target, count: 0 });
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isPending || this.values.length === 0 || this.#subscribers.length === 0) return;
+    this.#isPending = true;
+    pending.push(this);
   }
 }
 
@@ -183,7 +235,10 @@ export class Value {
   /** The values of all its properties. */
   readonly all: Cell = new Cell();
   readonly prototypes: Cell = new Cell();
+  /** What each runner gets by reading each property. */
+  readonly readings: Map<Runner, Map<string, Cell>> = new Map();
   readonly #fields = new Map<string, Cell>();
+  #chain: Cell | undefined = undefined;
   #cached: Value | undefined = undefined;
   #buffer: Value | undefined = undefined;
 
@@ -194,6 +249,15 @@ export class Value {
   /** The same object, as read back from a cache. A write to it is then a change, and no initialization. */
   get cached(): Value {
     return this.base.#cached ??= new Value(this.type, this.runner, this.base);
+  }
+
+  /** Itself, with its prototypes. */
+  get chain(): Cell {
+    if (this === PRIMITIVE) return Cell.of(this);
+    if (this.#chain !== undefined) return this.#chain;
+    const chain = this.#chain = Cell.of(this);
+    chain.each((one) => one !== PRIMITIVE && chain.add(one.base.prototypes));
+    return chain;
   }
 
   /** For a typed array: its memory. A write to that is one to the array. */
@@ -240,19 +304,19 @@ export function contentsOf(owner: Value, cell: Cell, runner: Runner): Cell {
   return owner.isOldFor(runner) ? cell.map((value) => value.runner === runner ? value.cached : value) : cell;
 }
 
-/** Returns a value with its prototypes. */
-export function chainOf(value: Value): Cell {
-  const chain = Cell.of(value);
-  chain.each((one) => one !== PRIMITIVE && chain.add(one.base.prototypes));
-  return chain;
-}
-
 /** Returns a property of an object, without what a built-in class provides. */
 export function read(value: Value, key: string, step: Step): Cell {
   const isCount = value.isBuiltIn && (key === "length" || key === "size");
   note(value, step, isCount ? "list" : "read", key);
   if (value === PRIMITIVE || isCount) return Cell.of(PRIMITIVE);
-  const found = chainOf(value).map((one) => {
+  if (!value.readings.has(step.runner)) value.readings.set(step.runner, new Map());
+  const readings = value.readings.get(step.runner) as Map<string, Cell>;
+  if (!readings.has(key)) readings.set(key, lookUp(value, key, step));
+  return readings.get(key) as Cell;
+}
+
+function lookUp(value: Value, key: string, step: Step): Cell {
+  const found = value.chain.map((one) => {
     if (one === PRIMITIVE || (key === "" && one !== value && one.type !== "external")) return undefined;
     const stored = key === "" ? one.base.all : Cell.of(one.field(key), one.field(""));
     return Cell.of(contentsOf(one === value ? value : one, stored, step.runner), one.base.property?.(key));
@@ -275,7 +339,7 @@ export function write(value: Value, key: string, stored: Cell, step: Step): void
   keep(stored, step);
   value.field(key).add(stored);
   if (key === "") return;
-  chainOf(value).each((one) =>
+  value.chain.each((one) =>
     one !== PRIMITIVE && one.field(key).each((setter) => {
       if (setter.type === "set") setter.base.call?.(step, Cell.of(value), { cells: [stored] });
     })

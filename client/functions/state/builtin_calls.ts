@@ -12,7 +12,7 @@ import {
   PRIMITIVE,
   read,
   type Step,
-  Value,
+  type Value,
   write,
 } from "./abstract_heap.ts";
 
@@ -33,12 +33,15 @@ export interface Call extends Maker, Arguments {
 /** The key under which a `Map` has its keys. */
 const KEYS = " keys";
 
+/** What a value of the type `Array` may be. */
+const LIST_TYPES = [Array, Uint8Array, Set, Iterator, String];
+
 /** Methods that call a function for each entry before they return. */
 export const ITERATES: RegExp =
   /^(?:map|flatMap|filter|forEach|reduce(?:Right)?|find(?:Last)?(?:Index)?|some|every|sort|toSorted)$/;
 /** Methods that change their object. */
 export const MUTATES: RegExp =
-  /^(?:push|pop|shift|unshift|splice|sort|reverse|fill|copyWithin|add|append|delete|clear|next|resize|transfer|getOrInsert\w*|set\w*)$/;
+  /^(?:push|pop|shift|unshift|splice|sort|reverse|fill|copyWithin|add|append|delete|clear|next|resize|transfer|getOrInsert\w*|set\w*|write\w*)$/;
 const RETURNS_SELF = /^(?:sort|reverse|fill|copyWithin|add|set|subarray|valueOf)$/;
 const RETURNS_ENTRY = /^(?:get|at|pop|shift|find(?:Last)?|getOrInsert\w*|deref)$/;
 const RETURNS_PRIMITIVE =
@@ -154,6 +157,10 @@ export function callMethod(self: Value, call: Call): Cell | Value {
     callBack(call, given, { cells: [], rest: Cell.of(PRIMITIVE) });
     return /^(?:split|match|matchAll)$/.test(method) ? unknownData(call) : PRIMITIVE;
   }
+  // Where several kinds of objects meet, a built-in one also seems to get the calls of the others.
+  if (
+    self.type === "Array" && !LIST_TYPES.some(({ prototype }) => method in prototype) && !MUTATES.test(method)
+  ) return PRIMITIVE;
   const isMap = self.type.endsWith("Map");
   const entries = valuesOf(self, call);
   if (!LOOKS_UP.test(method)) note(self, call, "list");
@@ -173,7 +180,7 @@ export function callMethod(self: Value, call: Call): Cell | Value {
     // Entries may move to other indexes.
     write(self, "", Cell.of(added, isMap ? results : self.base.all), call);
   }
-  if (method === "encodeInto") given.each((target) => note(target, call, "write"));
+  if (/^(?:encodeInto|copy)$/.test(method)) given.each((target) => note(target, call, "write"));
   if (RETURNS_SELF.test(method)) return self;
   if (RETURNS_ENTRY.test(method)) return Cell.of(entries, method.includes("Insert") ? results : undefined);
   if (RETURNS_PRIMITIVE.test(method)) return PRIMITIVE;
@@ -222,6 +229,10 @@ export function callGlobal(name: string, call: Call): Cell | Value | undefined {
   if (/^(?:(?:\w+\d+|Uint8Clamped)Array|DataView)$/.test(name)) { // a view shares the memory of a buffer
     propertiesOf(first);
     return first.map((source) => source.type === "ArrayBuffer" ? source : call.create(name));
+  }
+  if (/\dArray\.(?:of|from[A-Z]\w*)$|\bBuffer\.(?:alloc|from|concat)/.test(name)) {
+    propertiesOf(first);
+    return call.create("Uint8Array");
   }
   switch (name) {
     case "Object.freeze":

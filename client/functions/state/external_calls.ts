@@ -8,17 +8,7 @@ import { findCommandLine } from "../../../analysis/functions/command_line.ts";
 import { packageName } from "../../../runtime/modules/package_versions.ts";
 import { isOwnEntry } from "../program/call_sites.ts";
 import { type External, isProgramFile, outlineOf, type Site } from "../program/module_outline.ts";
-import {
-  Cell,
-  chainOf,
-  deepContentsOf,
-  keep,
-  note,
-  PRIMITIVE,
-  Runner,
-  type Step,
-  Value,
-} from "./abstract_heap.ts";
+import { Cell, deepContentsOf, keep, note, PRIMITIVE, Runner, type Step, Value } from "./abstract_heap.ts";
 import {
   argumentOf,
   argumentsOf,
@@ -64,7 +54,7 @@ const ACTS =
 /** Methods that each thread must not repeat: they may change the world, or start a series of numbers. */
 const EXECUTES = /^(?:exec|run|query|write|send|emit|publish|seed$)/;
 /** Methods of the platform that fill a typed array among their arguments. */
-const FILLS = /\bread(?:Sync)?$|Fill|\bcopy$/;
+const FILLS = /\bread(?:Sync)?$|Fill/;
 /** Methods that add entries to an array, or remove some. */
 export const RESIZES: RegExp = /^(?:push|pop|shift|unshift|splice)$/;
 /** Functions of lodash and its like that change their first argument. */
@@ -101,6 +91,7 @@ export class Externals {
   /** The calls of a function that a package has made, without arguments and for the result. */
   readonly draws: Map<Value, Step[]> = new Map();
   readonly #named = new Map<string, Value>();
+  readonly #made = new Map<Runner, Map<string, Value>>();
   readonly #homes = new Map<string, Value>();
 
   /** Returns the value that gets the writes to a package, or to the global object. */
@@ -134,7 +125,7 @@ export class Externals {
       ? call.method
       : path.findLast((one) => one !== "default") ?? call.file.textOf(calleeOf(call));
     const home = homeOf(url);
-    const made = opaque(call.create("external", home), { url, path: [...isMade ? path.slice(0, 1) : path] });
+    const made = this.#madeBy({ url, path: isMade ? path.slice(0, 1) : path }, call);
     // Such a value may be an array. A Bag has the same methods, but its functions run in tasks.
     const mayBeArray = (isMade || url.endsWith(".json")) &&
       (ITERATES.test(name) || RESIZES.test(name) || /^(?:slice|concat|at|values|entries)$/.test(name));
@@ -160,14 +151,25 @@ export class Externals {
     return this.#callPackage(callee, name, made, call);
   }
 
+  /** Returns the result of a call. Only a statement has one for each call, because only its are rebuilt. */
+  #madeBy(source: External, { runner, create }: Call): Value {
+    if (runner.kind === "statement") return opaque(create("external", homeOf(source.url)), source);
+    if (!this.#made.has(runner)) this.#made.set(runner, new Map());
+    const [made, id] = [this.#made.get(runner) as Map<string, Value>, [source.url, ...source.path].join(" ")];
+    if (!made.has(id)) made.set(id, opaque(new Value("external", runner), source));
+    return made.get(id) as Value;
+  }
+
   /** Calls the functions and methods among some values, as code that is not analysed may. */
   callAll(values: Cell, step: Step, argument: Value): void {
     const args = { cells: [], rest: Cell.of(argument) };
     values.each((value) => {
       const results = value.base.call?.(step, args.rest, args);
-      if (results === undefined || value.base.field("prototype").values.size === 0) return;
+      if (results === undefined || value.base.field("prototype").values.length === 0) return;
       // The result of a class is an instance, whose methods an actor runs.
-      const methods = results.map(chainOf).map((one) => one.type === "object" ? one.base.all : undefined);
+      const methods = results.map((one) => one.chain).map((one) =>
+        one.type === "object" ? one.base.all : undefined
+      );
       methods.each((method) => method.base.call?.(step, results, args));
     });
   }

@@ -30,7 +30,6 @@ import {
 import {
   type Arguments,
   Cell,
-  chainOf,
   compare,
   contentsOf,
   entriesOf,
@@ -618,9 +617,7 @@ export class ValueFlow {
         // A method that it inherits from a built-in class, such as `Map`, acts on the object.
         const isInherited = (fn: Value) =>
           object.type === "object" && fn.source?.url === GLOBAL && fn.source.path[0] !== method;
-        const inherited = chainOf(object).map((one) =>
-          one !== object && isInherited(one) ? object : undefined
-        );
+        const inherited = object.chain.map((one) => one !== object && isInherited(one) ? object : undefined);
         return Cell.of(
           call.invoke(
             methods.map((fn) => isInherited(fn) && fn.source?.path.at(-1) === method ? undefined : fn),
