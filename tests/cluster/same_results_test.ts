@@ -4,15 +4,17 @@
  * Functions are put together from parts: how they reach an input, what they do with it, and what they
  * return. Their inputs have sizes on both sides of each threshold at which a worker treats values
  * differently. Other functions are made in nested scopes, with helpers and variables that shadow each other
- * and globals. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
+ * and globals, or reach the state of a module, which is changed through aliases. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
  */
 
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { type Client, type Delayed, delayed, type Future, LocalCluster, readOnly } from "../../mod.ts";
 import { gateSample } from "../../tools/common/commit_sample.ts";
+import type { StateCase } from "../support/programs/state_cases.ts";
+import { outcomesOf } from "../support/programs/state_outcomes.ts";
 
 const SEED = Number(Deno.env.get("SAME_RESULTS_SEED") ?? 1);
 const RUNS = Number(Deno.env.get("SAME_RESULTS_RUNS") ?? 250);
@@ -209,6 +211,105 @@ Deno.test(`Tasks from nested scopes give the same results as local calls (seed $
   }
   assertEquals(failures.slice(0, 5), []);
 });
+
+/** Objects that hold a number: their initializer, how to read it from `$`, and how to set it to `V`. */
+const STATES = [
+  ["{ a: 1 }", "$.a", "$.a = V"],
+  ["{ deep: [{ a: 1 }] }", "$.deep[0].a", "for (const one of $.deep) Object.assign(one, { a: V })"],
+  ["[1]", "$.at(-1)", "$.push(V)"],
+  ["new Map([['a', 1]])", "$.get('a')", "$.set('a', V)"],
+  ["new Set([1])", "Math.max(...$)", "$.add(V)"],
+  ["Int32Array.of(1)", "$[0]", "$.subarray(0).fill(V)"],
+  ["new Date(1)", "$.getTime()", "$.setTime(V)"],
+  ["JSON.parse('{\"a\": 1}')", "$.a", "[$.a] = [V]"],
+  ["new (class { #a = 1; get a() { return this.#a; } set a(a) { this.#a = a; } })()", "$.a", "$.a = V"],
+  ["((a) => ({ read: () => a, write(b) { a = b; } }))(1)", "$.read()", "$.write(V)"],
+] as const;
+/** Declarations that hold the object `$`, and export `get`, which returns it. */
+const HOLDERS = [
+  "const s = $; export const get = () => s;",
+  "const { box } = { box: [$] }; export function get() { return box[0]; }",
+  "class Home { static s = $; } export const get = () => Home.s;",
+  "let s; export const get = () => s ??= $;",
+  "const all = new Map(); export function get() { if (!all.has(0)) all.set(0, $); return all.get(0); }",
+];
+/** Expressions that give the same object as `$`. */
+const ALIASES = [
+  "$",
+  "(({ x }) => x)({ ...{ x: $ } })",
+  "[$].filter(Boolean).pop()",
+  "[...new Set([$])][0]",
+  "Object.fromEntries(new Map([['x', $]])).x",
+  "Object.values({ x: $ }).reduce((_, x) => x, 0)",
+  "(function () { return this; }).call($)",
+  "(function* (x) { yield x; })($).next().value",
+  "(await Promise.all([$]))[0]",
+];
+/** Statements that run the statement `$` once. */
+const RUNNERS = [
+  "$;",
+  "await (async () => { $; })();",
+  "for (const _ of [0]) try { throw 0; } catch { $; }",
+  "await Promise.all([0].map(async () => { $; }));",
+  "await new Promise((done) => setTimeout(async () => { $; done(); }));",
+];
+/** What a task does with the state: `READ` gives its number, and `SET(x)` changes it. */
+const USES = [
+  "return n * READ;",
+  "return memo[n] ??= n * READ;",
+  "const before = READ; SET(before + n); return before;",
+  "if (n === 2) { SET(9); } return READ;",
+];
+
+const aliases = fc.array(fc.constantFrom(...ALIASES), { maxLength: 2 });
+const change = fc.record({
+  aliases,
+  runner: fc.constantFrom(...RUNNERS),
+  value: fc.constantFrom("5", "Number(Deno.args[1])", "Date.now() % 1e9"),
+});
+const statefulModules = fc.record({
+  state: fc.constantFrom(...STATES),
+  holder: fc.constantFrom(...HOLDERS),
+  byModule: fc.option(change, { freq: 2 }),
+  byProgram: fc.option(change, { freq: 2 }),
+  inTask: aliases,
+  use: fc.constantFrom(...USES.slice(0, 2), ...USES),
+  hasEffect: fc.boolean(),
+}).map(
+  ({ state: [initializer, read, set], holder, byModule, byProgram, inTask, use, hasEffect }): StateCase => {
+    const fill = (outer: string, inner: string) => outer.replaceAll("$", () => inner);
+    const through = (all: readonly string[], get: string) =>
+      all.reduce((inner, one) => fill(one, inner), get);
+    const setting = (object: string, value: string) =>
+      `{ const o = ${object}; ${fill(set, "o").replace(/\bV\b/, value)}; }`;
+    const changing = (one: typeof byModule, get: string) =>
+      one === null ? "" : fill(one.runner, setting(through(one.aliases, get), one.value));
+    const object = through(inTask, "get()");
+    const body = use.replace("READ", fill(read, `(${object})`)).replace(
+      /SET\((.*?)\)/,
+      (_, x) => setting(object, x),
+    );
+    return [
+      `${fill(holder, initializer)} ${changing(byModule, "get()")}
+    const memo = {}; export async function task(n) { ${body} }
+    ${hasEffect ? "await Deno.stat(new URL(import.meta.url));" : ""}`,
+      changing(byProgram, "m.get()"),
+    ];
+  },
+);
+
+for (const [i, flags] of [[], ["--allow-sys"]].entries()) {
+  Deno.test(`Tasks from modules with state give the local result or are refused (seed ${SEED}, ${flags})`, async () => {
+    const modules = await fc.sample(statefulModules, { seed: 2 * SEED + i, numRuns: Math.ceil(RUNS / 12) });
+    const cases = Object.fromEntries(modules.map((module, at) => [`case${at}`, module]));
+    const outcomes = Object.entries(await outcomesOf(cases, flags));
+    const wrong = outcomes.filter(([, one]) =>
+      one !== "same" && !/Cannot send|task changed/.test(String(one))
+    );
+    assertEquals(wrong.slice(0, 5).map(([name, outcome]) => [cases[name], outcome]), []);
+    assert(outcomes.some(([, one]) => one === "same"), "all were refused");
+  });
+}
 
 for (const executor of ["threads", "processes"] as const) {
   Deno.test(`Tasks in ${executor} give the same results as local calls (seed ${SEED})`, async () => {

@@ -42,7 +42,7 @@ export const PROGRAM_SUITES = {
   interop: program("tools/suites/interop.ts", "Mixed clusters with Python's distributed"),
   jobs: program(
     "tools/suites/jobs.ts",
-    "The programs in examples/: embeddings, thumbnails, a sweep and a crawl",
+    "The programs in examples/: embeddings, thumbnails, a sweep and a crawl; real packages",
   ),
   matrix: program("tests/support/matrix/run.ts", "Every kind of certificate with every kind of peer"),
   ruff: program("tools/suites/lint_python.ts", "Lint of all Python files"),

@@ -304,6 +304,11 @@ export const CHANGED_BY_TASKS: Readonly<Record<string, StateCase>> = {
     "",
     '"b"',
   ],
+  inPackageObject: [
+    'import { Parser } from "acorn"; const p = new Parser({ ecmaVersion: 2020 }, ""); export const task = () => p.pos++;',
+    "",
+    '"p"',
+  ],
   lazyOfPackage: [
     'import * as fc from "fast-check"; let draw; export const task = () => (draw ??= fc.memo(() => 1))();',
     "",
