@@ -66,13 +66,14 @@ export function isEnvironment(object: object): boolean {
  * Whether all parts of a value are data, or functions that are sent on their own. A secret counts too: it
  * must be refused, and not be sent as source.
  */
-export function isCopyable(value: unknown): boolean {
+export function isCopyable(value: unknown, parts: "data" | "data or code" = "data or code"): boolean {
   const linkOf = (object: object) => {
     if (typeof object !== "function") {
       if (!Array.isArray(object) && !ArrayBuffer.isView(object) && hasGetter(object)) return PROXY;
       const rejection = isFuture(object) || isActor(object) ? KEY : whyNotCaptured(object);
       return rejection === KEY || rejection === ENVIRONMENT ? { index: 0 } : rejection;
     }
+    if (parts === "data") return PROXY;
     const fn = object as AnyFunction;
     return isSubstituted(fn) || globalOwnerOf(fn) !== undefined || isInProgram(fn) ? { index: 0 } : PROXY;
   };

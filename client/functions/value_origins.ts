@@ -158,6 +158,12 @@ function mayReadEnvironment(): boolean {
 
 function decide(fn: User, name: string, { referent, user }: Use, value: unknown): Origin {
   if (referent instanceof ModuleOutline || (isVariable(referent) && isCode(referent.value))) return COPIED;
+  // Data that the program has computed is no cache, and to analyse its origin may take all of the program.
+  if (isVariable(referent) && !/^(?:Object|Array|New)Expression$/.test(referent.value?.type ?? "")) {
+    const mayBeSecret = referent.file.url !== runtime.mainModule && mayReadEnvironment() &&
+      referent.file.variables.get(referent.name) === referent;
+    if (!mayBeSecret && isCopyable(value, "data")) return COPIED;
+  }
   if (isExternal(referent)) {
     const { url, path } = referent;
     // The program may have taken data from a package, such as the command line. That is copied like its own.
@@ -170,6 +176,7 @@ function decide(fn: User, name: string, { referent, user }: Use, value: unknown)
   if (recipe === undefined) {
     if (isFromEnvironment || isModule) throw refuseHindered(fn.name, hindrance as Hindrance);
     const { reason, variable } = hindrance as Hindrance;
+    if (reason === "too large") return COPIED;
     const isFromInput = (reason === "effect" || reason === "varying") && variable !== name;
     const whatToDo = `create "${name}" inside the function, which then gets a copy of "${variable}"`;
     return { hindrance: isFromInput ? { ...hindrance as Hindrance, whatToDo } : hindrance };

@@ -111,7 +111,7 @@ Deno.test("A fused step receives a non-serializable value unchanged, at any size
   for (const length of [10, 100_000]) assertEquals(await use(make(length)).compute({ fuse: true }), length);
 });
 
-const AT_TOP_LEVEL = true;
+const AT_TOP_LEVEL = Math.random();
 
 Deno.test("A function that would behave differently on a worker is rejected", WITHOUT_SYS, async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -120,10 +120,9 @@ Deno.test("A function that would behave differently on a worker is rejected", WI
     assertThrows(() => client.submit(fn), FunctionSourceError).variable;
 
   await t.step("if it applies typeof to a variable of an enclosing scope", () => {
-    const DEBUG = AT_TOP_LEVEL;
+    const DEBUG = Math.random();
     assertEquals(refusedName(() => typeof DEBUG), "DEBUG");
     assertEquals(refusedName(() => typeof AT_TOP_LEVEL), "AT_TOP_LEVEL");
-    assertEquals(refusedName(() => typeof startCluster), "startCluster");
   });
 
   await t.step("but not if it tests for a global, even if another scope declares that name", async () => {

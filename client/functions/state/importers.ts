@@ -3,7 +3,7 @@
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { literalOf, nodesIn, specifierOf } from "../../../analysis/functions/ast_helpers.ts";
 import { ANY_IMPORT } from "../modules/module_graph.ts";
-import { callingFiles } from "../program/call_sites.ts";
+import { callingFiles, isOwnFile } from "../program/call_sites.ts";
 import { isProgramFile, type ModuleOutline, outlineOf, resolvedIn } from "../program/module_outline.ts";
 import { programFile } from "../program/program_files.ts";
 import { homeOf } from "./external_calls.ts";
@@ -25,7 +25,7 @@ export function importersOf(targets: Iterable<string>): ModuleOutline[] {
   const importers = new Map<string, string[]>();
   for (const url of all) {
     for (const target of likelyImportsOf(url)) {
-      if (isProgramFile(target)) all.add(target);
+      if (isProgramFile(target) && !isOwnFile(target)) all.add(target);
       importers.set(target, [...importers.get(target) ?? [], url]);
     }
   }
