@@ -49,8 +49,10 @@ export class RunnerPool {
   readonly #spares: SpareRunners<Runner>;
   /** Number of consecutive start-up failures, by sandbox. */
   readonly #startFailures = new Map<Sandbox | undefined, number>();
-  /** From when a queued task starts the missing runners; Infinity if none is missing. */
+  /** When runners that could not start may be tried again; Infinity if none is missing. */
   #restartAt = Infinity;
+  /** Whether a lazy pool has left out runners. No member then has a task, apart from seceded ones. */
+  #isDormant = false;
   /** The next warning is logged when there are this many retired processes per thread. */
   #manyRetired = 8;
 
@@ -74,13 +76,15 @@ export class RunnerPool {
 
   /** Starts the first runners, unless the pool is lazy. */
   open(now: number): void {
-    if (this.#options.isLazy === true) this.#emit({ op: "started" });
+    this.#isDormant = this.#options.isLazy === true;
+    if (this.#isDormant) this.#emit({ op: "started" });
     else this.fill(now);
   }
 
   /** Starts runners until the pool has its capacity. */
   fill(now: number): void {
     this.#restartAt = Infinity;
+    this.#isDormant = false;
     const { nthreads } = this.capacity(now);
     for (let number = 1; this.members.length < nthreads; number++) {
       if (!this.members.some((one) => one.number === number)) this.members.push(this.#start(number));
@@ -89,10 +93,11 @@ export class RunnerPool {
 
   /**
    * Starts the missing runners for queued tasks: those of a lazy pool, and those that could not start, in
-   * case the cause has been fixed. It waits while all others are still starting: if failures are slow, one
-   * would always be left, and no task would fail.
+   * case the cause has been fixed. The latter wait while all others are still starting: if failures are slow,
+   * one would always be left, and no task would fail.
    */
   restartIfDue(now: number): void { // hot: per batch
+    if (this.#isDormant) return this.fill(now);
     if (now < this.#restartAt && this.members.length > 0) return;
     const others = this.members.filter((one) => one.sandbox === undefined);
     if (others.length === 0 || others.some((one) => one.isReady)) this.fill(now);
@@ -163,9 +168,10 @@ export class RunnerPool {
       const runner = members[i] as Runner;
       if (!this.#isDue(runner)) continue;
       hasRetired = true;
-      if (this.#options.isLazy === true) {
+      // A task that waits behind another is in no queue, so nothing would start a thread for it later.
+      if (this.#options.isLazy === true && members.every(({ load }) => load === 0)) {
         members.splice(i--, 1);
-        this.#restartAt = now;
+        this.#isDormant = true;
         this.#retire(runner, now);
       } else this.exchange(runner, runner.sandbox, now);
     }

@@ -306,13 +306,28 @@ scenario("thread", "that is lazy starts its threads, and replaces a spent one, o
   r1 ready
   r2 ready
   r1 finishes a -> a: success
+  r2 finishes b -> b: success
   r1 spent -> close r1
+  r2 spent -> close r2
+  submit d c -> start r3, start r4, run r3 c, run r4 d
+`, { nthreads: 2, isLazy: true });
+
+scenario("thread", "that is lazy starts a missing thread although the other one is still loading", `
+  submit a -> start r1, start r2, run r2 a
+  r2 ready
+  r2 finishes a -> a: success
+  r2 spent -> close r2
+  submit c b -> start r3, run r1 b, run r3 c
+`, { nthreads: 2, isLazy: true });
+
+scenario("thread", "that is lazy replaces a spent thread if tasks wait behind another", `
+  submit b a -> start r1, start r2, run r1 a, run r2 b
+  r1 ready
+  r2 ready
   r2 spent
-  submit c -> start r3, run r3 c
-  submit d -> run r3 d
-  r2 finishes b -> b: success, close r2
-  r3 ready
-  submit e -> start r4, run r4 e
+  submit c -> run r1 c
+  r2 finishes b -> b: success, start r3, close r2
+  r3 ready -> ask r1 for c
 `, { nthreads: 2, isLazy: true });
 
 scenario("thread", "that is lazy fails its first task if no thread can start", `
