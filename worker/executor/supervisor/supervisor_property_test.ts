@@ -38,6 +38,7 @@ const scenario = fc.record({
   slots: fc.constantFrom(3, 64),
   tasksPerProcess: fc.constantFrom(Infinity, Infinity, 1, 3),
   keepsState: rarely,
+  isLazy: fc.boolean(),
   startFailures: fc.constantFrom(0, 0, 0.2, 0.7),
   plans: fc.array(taskPlan, { maxLength: 25, size: "max" }),
 });
@@ -87,7 +88,7 @@ async function run(given: Scenario): Promise<void> {
   const options = { nthreads, tasksPerThread, keepsState, onOutcomes };
   await using executor = new SandboxedExecutor(
     options,
-    { kind, slots, tasksPerRunner },
+    { kind, slots, tasksPerRunner, isLazy: given.isLazy && kind === "thread" },
     environmentOf(world, given),
   );
   if (kind === "process") executor.plans = plans;
