@@ -135,6 +135,22 @@ Deno.test("A slice is refused where its statements would run in another order, o
   assertEquals(await outputOf(main, []), [5, 7, ...Array(5).fill("FunctionSourceError")]);
 });
 
+Deno.test("A slice lacks the strings that stand beside what a function reads", async () => {
+  using folder = new Folder();
+  const main = folder.file(
+    "main.ts",
+    `import { Client } from "${MOD}";
+    import { functionBody } from "${new URL("client/functions/function_source.ts", MOD)}";
+    const config = { unit: "kg", db: { host: "here", password: "secret 1" }, key: \`secret\n2\` };
+    const NAME = "a", TOKEN = "secret 3", whole = { b: "b" }, own = { c: "c", get() { return this.c; } };
+    const task = () => [config.unit, config.db?.host, NAME, Object.values(whole)[0], own.get()];
+    await using client = await Client.connect(Deno.args[0]);
+    const result = await client.submit(task).result();
+    console.log(JSON.stringify([result, new TextDecoder().decode(functionBody(task).body).match(/secret|kg/g)]));`,
+  );
+  assertEquals(await outputOf(main, []), [["kg", "here", "a", "b", "c"], ["kg"]]);
+});
+
 Deno.test("Copied and rebuilt variables work together, and a task has each once", async () => {
   using folder = new Folder();
   folder.file("deps.ts", 'export * from "acorn"; export * as path from "node:path";');

@@ -6,7 +6,14 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { AnyNode } from "acorn";
-import { isFunctionNode, nodesIn, stringOf } from "../../../analysis/functions/ast_helpers.ts";
+import {
+  idOf,
+  isFunctionNode,
+  keyOf,
+  nameOf,
+  nodesIn,
+  stringOf,
+} from "../../../analysis/functions/ast_helpers.ts";
 import { withMapOf } from "../../../runtime/modules/source_maps.ts";
 import { refusal } from "../function_refusals.ts";
 import { isExternal, type ModuleOutline, type Site } from "../program/module_outline.ts";
@@ -116,6 +123,8 @@ function textOf(
     pieces.push([node, `const[${local}]=[`, "];"]);
   }
   if (parts !== undefined) checkNames(file, statements, roots);
+  const code = parts === undefined ? file.code : withoutUnreadStrings(file, parts, roots);
+  const source = ({ start, end }: AnyNode) => code.slice(start, end);
   let [text, at] = ["", 0];
   // A block runs after the top-level statements that it needs, also if these stand below its function.
   const last = Math.max(
@@ -125,15 +134,61 @@ function textOf(
     node.start < last && isEager(node) && file.ancestorsOf(node).some(isFunctionNode);
   for (const [node, before, after] of pieces.sort(([a], [b]) => a.start - b.start)) {
     if (node.start < at || isEarly(node)) { // it is inside another piece, or must run later
-      trailer.push(before + file.textOf(node) + after);
+      trailer.push(before + source(node) + after);
       continue;
     }
     const gap = file.code.slice(at, node.start);
     const indent = gap.length - gap.lastIndexOf("\n") - 1;
-    text += gap.replace(/[^\n]/g, "") + before.padStart(indent) + file.textOf(node) + after;
+    text += gap.replace(/[^\n]/g, "") + before.padStart(indent) + source(node) + after;
     at = node.end;
   }
   return [text, ...trailer].join("\n");
+}
+
+/** Returns a file's code with those strings of its declarations blanked that a slice can't read. */
+function withoutUnreadStrings(file: ModuleOutline, parts: FileParts, roots: readonly Site[]): string {
+  const pieces = [...parts.statements, ...roots.map(({ node }) => node)];
+  const exported = new Set([...parts.exports].map((name) => file.sourceOf(name)));
+  const uses = Map.groupBy(
+    new Set(pieces.flatMap((piece) => nodesIn(piece))),
+    (node) => file.bindingOf(node),
+  );
+  const unread = [...parts.statements].flatMap((node) => file.declaredBy(node)).flatMap((variable) => {
+    const id = variable.value && idOf(file.parentOf(variable.value) as AnyNode);
+    if (id === undefined || exported.has(variable.name) || roots.includes(variable)) return [];
+    const others = uses.get(file.bindingOf(id))?.filter((use) => use !== id) ?? [];
+    return unreadStrings(file, variable.value as AnyNode, others);
+  });
+  return unread.reduce(
+    (code, { start, end }) =>
+      code.slice(0, start) + code.slice(start, end).replace(/.*/g, (line, at) =>
+        (at === 0 ? "0" : "").padEnd(line.length)) +
+      code.slice(end),
+    file.code,
+  );
+}
+
+/**
+ * Returns the strings in a literal that none of the expressions which give it can read. They may be secret.
+ */
+function unreadStrings(file: ModuleOutline, value: AnyNode, uses: readonly AnyNode[]): AnyNode[] {
+  if (stringOf(value) !== undefined) return uses.length === 0 ? [value] : [];
+  if (value.type !== "ObjectExpression") return [];
+  const reads = uses.map((use) => file.parentOf(use) as AnyNode);
+  const isCalled = (read: AnyNode, outer = file.parentOf(read) as AnyNode) =>
+    ("callee" in outer && outer.callee === read) || outer.type === "TaggedTemplateExpression";
+  const isPlainRead = (read: AnyNode, i: number) =>
+    read.type === "MemberExpression" && read.object === uses[i] && nameOf(read) !== "" &&
+    !isCalled(read); // a method may read the others
+  const isData = value.properties.every((one) =>
+    one.type === "Property" && one.kind === "init" && !one.computed && keyOf(one) !== "__proto__"
+  );
+  if (!isData || !reads.every(isPlainRead)) return [];
+  return value.properties.flatMap((one) =>
+    one.type === "Property"
+      ? unreadStrings(file, one.value, reads.filter((read) => nameOf(read) === keyOf(one)))
+      : []
+  );
 }
 
 /** Whether it matters when a statement or an expression runs. */
