@@ -9,7 +9,7 @@ import { graphOfImport, moduleBody, uploadedGraph } from "./module_body.ts";
 import { isOwnEntry } from "./program/call_sites.ts";
 import { type External, isExternal } from "./program/module_outline.ts";
 import { homeOf, OWN } from "./state/external_calls.ts";
-import { exportNameOf, slicesFor } from "./state/module_slices.ts";
+import { exportNameOf, type Slices, slicesFor } from "./state/module_slices.ts";
 import { withImports } from "./state/reached_code.ts";
 import type { Recipe, Root } from "./state/state_rule.ts";
 import type { NamedFunctionBody } from "./source_body.ts";
@@ -79,7 +79,7 @@ function importBody({ root }: Recipe): NamedFunctionBody {
 }
 
 function sliceBodies(recipes: readonly Recipe[]): NamedFunctionBody[] {
-  const { entry, texts } = slicesFor(recipes);
+  const { entry, texts } = checkedSlices(recipes);
   const graph = uploadedGraph(entry, texts);
   if (Object.hasOwn(graph?.files ?? {}, runtime.mainModule) && !texts.has(runtime.mainModule)) {
     throw refusal(
@@ -90,6 +90,15 @@ function sliceBodies(recipes: readonly Recipe[]): NamedFunctionBody[] {
     const body = withMembers(moduleBody(entry, String(i), graph), root);
     return recipes.length === 1 ? body : withFields(body, { is_value: true });
   });
+}
+
+function checkedSlices(recipes: readonly Recipe[]): Slices {
+  try {
+    return slicesFor(recipes);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw refusal(`Cannot send a function to a worker: ${error.message}; rename one`);
+  }
 }
 
 function withMembers(body: NamedFunctionBody, root: Root): NamedFunctionBody {

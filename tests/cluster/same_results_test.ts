@@ -4,7 +4,8 @@
  * Functions are put together from parts: how they reach an input, what they do with it, and what they
  * return. Their inputs have sizes on both sides of each threshold at which a worker treats values
  * differently. Other functions are made in nested scopes, with helpers and variables that shadow each other
- * and globals, or reach the state of a module, which is changed through aliases. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
+ * and globals, or reach the state of a module, which is changed through aliases. `SAME_RESULTS_SEED` and
+ * `SAME_RESULTS_RUNS` choose other or more scenarios.
  */
 
 import { Buffer } from "node:buffer";

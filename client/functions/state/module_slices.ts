@@ -15,7 +15,6 @@ import {
   stringOf,
 } from "../../../analysis/functions/ast_helpers.ts";
 import { withMapOf } from "../../../runtime/modules/source_maps.ts";
-import { refusal } from "../function_refusals.ts";
 import { isExternal, type ModuleOutline, type Site } from "../program/module_outline.ts";
 import type { FileParts } from "./reached_code.ts";
 import { reachOf, type Recipe, type Root } from "./state_rule.ts";
@@ -38,7 +37,7 @@ export function exportNameOf(root: Site): string | undefined {
 /**
  * Returns the modules for the roots of one task. They share each declaration.
  *
- * @throws {FunctionSourceError} If declarations from several blocks have one name.
+ * @throws {SyntaxError} If declarations from several blocks have one name.
  */
 export function slicesFor(recipes: readonly Recipe[]): Slices {
   const roots = recipes.map(({ root }) => root);
@@ -254,9 +253,7 @@ function checkNames(file: ModuleOutline, statements: readonly AnyNode[], roots: 
       return binding.isTopLevel || (declared !== undefined && "node" in declared && declared.node === piece);
     };
     if (pieces.some((piece) => nodesIn(piece).some((node) => isOther(node, piece)))) {
-      throw refusal(
-        `Cannot send a function to a worker: it needs two variables that are both named "${variable.name}"; rename one`,
-      );
+      throw new SyntaxError(`it needs two variables that are both named "${variable.name}"`);
     }
   }
 }
