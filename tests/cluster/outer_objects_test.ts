@@ -199,7 +199,7 @@ declare const appSettings: { rate: number };
 type WithSettings = { appSettings?: { rate: number }; appCache?: { calls: number } };
 
 Deno.test("A global that the program has added is an outer variable, unless it is a cache of tasks", async () => {
-  await (await TestCluster.start({ nWorkers: 1 }))[Symbol.asyncDispose](); // it shares globals only until then
+  await (await TestCluster.start({ nWorkers: 1 }))[Symbol.asyncDispose](); // which shares globals until then
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const rate = () => (globalThis as WithSettings).appSettings?.rate ?? 1;

@@ -4,7 +4,6 @@ import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import {
   Client,
-  closure,
   Config,
   fireAndForget,
   LocalCluster,

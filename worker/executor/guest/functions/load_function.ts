@@ -148,7 +148,7 @@ function withClasses(fn: TaskFunction, classes: ProgramClasses | undefined): Tas
 
 /** Maximum number of entries in `programs`. */
 const PROGRAMS_MAX = 16;
-/** The classes of recent programs, by the hash of their field and `env`. Each program loads them for itself. */
+/** The classes of recent programs, by their hash and `env`. Each program loads them for itself. */
 const programs = new Map<string, ProgramClasses>();
 
 function programClasses(
