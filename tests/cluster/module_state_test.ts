@@ -280,3 +280,18 @@ Deno.test("A module behind a symbolic link does not run again when its exports a
   );
   assertEquals(await outputOf(main, []), [[2, 3], 2]);
 });
+
+Deno.test("A module whose state stays inside is rebuilt without analysing the files that import it", async () => {
+  using folder = new Folder();
+  folder.file("words.ts", "const SHORT = new Set(['a']); export const isShort = (word) => SHORT.has(word);");
+  // No analysis gets through a tree of this depth.
+  const sum = Array.from({ length: 3000 }, () => "1").join(" + ");
+  folder.file("large.js", `import { isShort } from "./words.ts"; export const all = [isShort("b"), ${sum}];`);
+  const main = folder.file(
+    "main.ts",
+    `import { Client } from "${MOD}"; import "./large.js"; import { isShort } from "./words.ts";
+    await using client = await Client.connect(Deno.args[0]);
+    console.log(JSON.stringify([await client.submit(isShort, "a").result()]));`,
+  );
+  assertEquals(await outputOf(main, []), [true]);
+});

@@ -322,7 +322,11 @@ function lookUp(value: Value, key: string, step: Step): Cell {
   const found = value.chain.map((one) => {
     if (one === PRIMITIVE || (key === "" && one !== value && one.type !== "external")) return undefined;
     const mayBeEntry = !one.isBuiltIn || /^\d/.test(key);
-    const stored = key === "" ? one.base.all : mayBeEntry ? Cell.of(one.field(key), one.field("")) : one.field(key);
+    const stored = key === ""
+      ? one.base.all
+      : mayBeEntry
+      ? Cell.of(one.field(key), one.field(""))
+      : one.field(key);
     return Cell.of(contentsOf(one === value ? value : one, stored, step.runner), one.base.property?.(key));
   });
   const result = found.map((one) =>

@@ -88,6 +88,8 @@ export class Externals {
   readonly tasks: Runner = new Runner("tasks");
   /** What tasks get as arguments. */
   readonly input: Value = opaque(new Value("external", this.tasks), { url: OWN, path: ["input"] });
+  /** What an unknown importer passes. Its properties get all that it is called with. */
+  readonly outside: Value = opaque(new Value("external", this.tasks), { url: OWN, path: ["outside"] });
   /** The calls of a function that a package has made, without arguments and for the result. */
   readonly draws: Map<Value, Step[]> = new Map();
   readonly #named = new Map<string, Value>();
@@ -119,6 +121,7 @@ export class Externals {
 
   /** Calls an external function, or the method `call.method` of an object that external code has made. */
   call(callee: Value, call: Call): Cell | Value {
+    if (callee.base === this.outside) return Cell.of(callee, callee.field("").add(argumentsOf(call)));
     const { url, path } = callee.base.source as External;
     const isMade = callee.runner !== undefined;
     const name = isMade

@@ -14,20 +14,26 @@ export function programRoots(): string[] {
 }
 
 /**
- * Returns the files that the program loads, and that import one of `targets`, directly or not.
+ * Returns the files that the program loads, and that import one of `targets`.
  *
  * @param targets URLs of files, and names of packages by {@linkcode homeOf}.
+ * @param depth With `direct`, the result also has the {@linkcode programRoots}.
  */
-export function importersOf(targets: Iterable<string>): ModuleOutline[] {
+export function importersOf(targets: readonly string[], depth: "direct" | "all"): ModuleOutline[] {
   // Parsing is slow, so first follow all that looks like an import, and parse only what leads to a target.
   const roots = programRoots();
-  const all = new Set(roots);
+  const all = new Set(targets.length > 0 ? roots : []);
   const importers = new Map<string, string[]>();
   for (const url of all) {
     for (const target of likelyImportsOf(url)) {
       if (isProgramFile(target) && !isOwnFile(target)) all.add(target);
       importers.set(target, [...importers.get(target) ?? [], url]);
     }
+  }
+  if (depth === "direct") {
+    return [...roots, ...targets.flatMap((url) => importers.get(url) ?? [])].flatMap((url) =>
+      outlineOf(url) ?? []
+    );
   }
   const leading = new Set(targets);
   for (const url of leading) importers.get(url)?.forEach((importer) => leading.add(importer));

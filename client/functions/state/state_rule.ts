@@ -92,7 +92,10 @@ const flows = new Map<string, ValueFlow>();
  */
 export function judge(root: Root, user?: Site): Verdict {
   try {
-    return new Judgement(root, user).verdict();
+    // Most state can't be reached from outside its file. That spares analysing a large program around it.
+    const first = new Judgement(root, user, "assumed").verdict();
+    const isFinal = /^(?:local|unparsed|too large)?$/.test(first.obstacle?.reason ?? "");
+    return isFinal ? first : new Judgement(root, user, "analysed").verdict();
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     return { obstacle: TOO_LARGE, isFromEnvironment: false }; // its syntax is nested deeper than the stack
@@ -115,6 +118,7 @@ export function reachOf(roots: readonly Root[], statements: readonly Site[] = []
 class Judgement {
   readonly #root: Root;
   readonly #user: Site | undefined;
+  readonly #assumesImporters: boolean;
   readonly #reach: Reach;
   readonly #configuration: Site[] = [];
   /** The files that are analysed although they neither are reached nor import what is. */
@@ -127,7 +131,9 @@ class Judgement {
   #whole = new Set<ModuleOutline>();
   #hasCache = false;
 
-  constructor(root: Root, user: Site | undefined) {
+  /** @param importers Whether the files that import the reached ones are assumed to do the worst. */
+  constructor(root: Root, user: Site | undefined, importers: "assumed" | "analysed") {
+    this.#assumesImporters = importers === "assumed";
     [this.#root, this.#user, this.#reach] = [root, user, reachOf([root])];
     if (user !== undefined) this.#others.add(user.file);
   }
@@ -165,11 +171,18 @@ class Judgement {
   #analyse(): void {
     const { files: reached, packages, statements } = this.#reach;
     const names = [...packages].filter((name) => name !== OWN && !name.startsWith("node:"));
-    const importers = importersOf([...reached.keys().map(({ url }) => url), ...names]);
+    const importers = this.#assumesImporters
+      ? importersOf(names, "direct")
+      : importersOf([...reached.keys().map(({ url }) => url), ...names], "all");
+    const exposed = this.#assumesImporters ? [...reached.keys(), ...importers] : [];
     const files = new Set([...reached.keys(), ...importers, ...this.#others]);
     const parents = statements.map(({ file, node }) => file.parentOf(node) as AnyNode);
     const blocks = new Set(parents.filter(({ type }) => type !== "Program"));
-    const key = [...files.values().map(({ url }) => url), ...statements.map(blockIdOf)];
+    const key = [
+      ...files.values().map(({ url }) => url),
+      ...statements.map(blockIdOf),
+      ...exposed.map(({ url }) => `exposed:${url}`),
+    ];
     const id = [...new Set(key)].sort().join(" ");
     if (flows.size >= FLOWS_MAX && !flows.has(id)) flows.clear();
     if (!flows.has(id)) flows.set(id, new ValueFlow(files, blocks));
@@ -179,6 +192,7 @@ class Judgement {
     }
     const task = this.#user ?? this.#root;
     if (!isExternal(task)) flow.runAsTasks(task);
+    for (const file of exposed) flow.exposeExports(file);
     for (const file of runtime.isRepl ? reached.keys() : []) {
       const exported = file.exportNames().map((name) => file.exported(name)).filter(isVariable);
       const values = exported.filter((one) => one !== this.#root).flatMap((one) => flow.valuesOf(one));

@@ -98,6 +98,8 @@ export class ValueFlow {
   readonly #variables = new Map<Variable, Value[]>();
   /** The values that each function or class of the source has become. */
   readonly #functions = new Map<AnyNode, Value[]>();
+  readonly #exposed = new Set<ModuleOutline>();
+  readonly #importers = new Runner("callbacks");
   readonly #namespaces = new Map<ModuleOutline, Value>();
   readonly #thrown = Cell.of(PRIMITIVE);
 
@@ -170,6 +172,36 @@ export class ValueFlow {
     const step = { ...site, runner: new Runner("callbacks") };
     for (const value of values) if (value.base.call === undefined) note(value, step, "write");
     this.#settle(() => this.externals.callAll(Cell.of(...values), step, this.externals.input));
+  }
+
+  /** Adds the worst that any importer of a file could do: it calls or changes all that it can get at. */
+  exposeExports(file: ModuleOutline): void {
+    if (this.#exposed.has(file)) return;
+    this.#exposed.add(file);
+    const step = { file, node: file.program, runner: this.#importers };
+    const { outside } = this.externals;
+    const args = { cells: [], rest: Cell.of(outside) };
+    const got = new Cell();
+    this.#settle(() => {
+      got.add(outside.all).add(this.externals.named({ url: GLOBAL, path: [] }).all);
+      for (const name of file.exportNames()) got.add(this.#valuesAt(file.exported(name), step));
+      for (const from of file.stars) got.add(this.#valuesAt(file.importedFrom([from]), step));
+      got.each((value) => {
+        if (value === PRIMITIVE || value.base === outside) return;
+        if (value.type === "namespace") got.add(read(value, "", step));
+        else if (value.base.call === undefined) note(value, step, "write");
+        else {got.add(
+            value.base.call(
+              value.base === value ? step : { ...step, runner: step.runner.twin },
+              args.rest,
+              args,
+            ),
+          );}
+        got.add(contentsOf(value, value.base.all, step.runner)).add(value.base.prototypes);
+      });
+    });
+    // A property on a function matters only if something reads one.
+    for (const fn of got.values) if (fn.base.call && fn.base.accesses.length > 0) note(fn, step, "write");
   }
 
   #evaluate(node: MaybeNode, frame: Frame): Cell {
