@@ -23,7 +23,8 @@ export function runIn<T>(surroundings: Surroundings, fn: () => T): T {
 
 /** Returns the virtual timers and randomness of the calling code; undefined outside a simulation. */
 export function surroundings(): Surroundings | undefined {
-  return around.getStore();
+  // Deno leaves the context of a task's `import()` in place for code that has none, such as the next test.
+  return users === 0 ? undefined : around.getStore();
 }
 
 /** The timers of one program or task. */

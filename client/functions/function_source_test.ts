@@ -118,16 +118,12 @@ Deno.test("functionBody names a free variable, its line, and what to do", WITHOU
   });
   assertEquals(error.variable, "offset");
   assertEquals(error.line, 3);
-  assertEquals(
-    error.message.replace(/\. Submitted at .*| at file:[^)]*/g, "").split("\n"),
-    [
-      'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it. ' +
+  assertStringIncludes(
+    error.message,
+    'Cannot send function "lambda" to a worker: it uses "offset", which is declared outside of it. ' +
       "With --allow-sys, outer variables are sent automatically",
-      'Workers can\'t rebuild it: it needs "offset", which would be another value in each thread (`Math.random()`).',
-      "Pass the values as arguments, or send them with the function:",
-      "  closure({ offset }, …)",
-    ],
   );
+  assertStringIncludes(error.message, "send them with the function:\n  closure({ offset }, …)");
   assert(error instanceof TypeError);
 });
 

@@ -28,6 +28,7 @@ function hasOwnGlobals(): boolean {
 /** Whether the program has added a global. */
 export function isAdded(name: string): boolean {
   if (THREAD_GLOBALS.has(name) || !Object.hasOwn(globalThis, name)) return false;
+  if (name.startsWith("dask_stop_")) return false; // a test cluster leaves these, and each thread has its own
   const before = original.get(name);
   return (before === undefined ||
     (before.enumerable === true && "value" in before && !OF_PROGRAMS.test(name))) &&

@@ -26,6 +26,11 @@ const importOf = (name: string) => `import { ${name} } from "./tasks.ts";`;
 Deno.test("A refusal recommends closure for values that workers can't rebuild", WITHOUT_SYS, () => {
   assertEquals(adviceFor((x: number) => x + LIMIT), ["closure({ LIMIT }, (x)=>x + LIMIT)"]);
   assertEquals(adviceFor(isAbove), ["closure({ LIMIT }, isAbove)"]);
+  assertThrows(
+    () => functionBody(isAbove),
+    FunctionSourceError,
+    "another value in each thread (`Math.random()` at",
+  );
   assertEquals(adviceFor(times(4)).map((line) => line.split("(")[0]), ["closure"]);
 });
 
