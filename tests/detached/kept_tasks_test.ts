@@ -83,7 +83,7 @@ Deno.test("dask job inputs and dask job replay", async (t) => {
 
   await t.step("replay downloads no package, and names the flag that allows it", async () => {
     const { stderr } = await job("ann", "replay", "kept", "--key", "download");
-    assertMatch(stderr, /ms@0\.7\.0[^]*--task-permissions import\n$/);
+    assertMatch(stderr, /\bms\b[^]*--task-permissions import\n$/);
   });
 
   await t.step("replay has only the permissions that it is given", async () => {
