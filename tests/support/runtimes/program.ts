@@ -97,7 +97,7 @@ const security: Security = {
   print("replay", index, await client.inputsOf(failing), replayed, await client.replay(basename));
   print("stack", error?.stack?.split("\n")[1]?.trim());
 
-  const factor = 3;
+  const factor = Math.max(3, Math.random()); // workers could rebuild a constant
   try {
     print("captured", await client.submit((x: number) => x * factor, 14).result());
   } catch (reason) {
