@@ -288,9 +288,6 @@ export class Value {
   }
 }
 
-/** Built-in classes whose entries are no objects. */
-export const FLAT: RegExp = /^(?:\w+Array|ArrayBuffer|DataView|Date|RegExp|Buffer)$/;
-
 /** All primitives. Nothing is stored in it. */
 export const PRIMITIVE: Value = new Value("primitive");
 
@@ -321,12 +318,7 @@ export function read(value: Value, key: string, step: Step): Cell {
 function lookUp(value: Value, key: string, step: Step): Cell {
   const found = value.chain.map((one) => {
     if (one === PRIMITIVE || (key === "" && one !== value && one.type !== "external")) return undefined;
-    const mayBeEntry = !one.isBuiltIn || /^\d/.test(key);
-    const stored = key === ""
-      ? one.base.all
-      : mayBeEntry
-      ? Cell.of(one.field(key), one.field(""))
-      : one.field(key);
+    const stored = key === "" ? one.base.all : Cell.of(one.field(key), one.field(""));
     return Cell.of(contentsOf(one === value ? value : one, stored, step.runner), one.base.property?.(key));
   });
   const result = found.map((one) =>
@@ -344,7 +336,6 @@ function lookUp(value: Value, key: string, step: Step): Cell {
 export function write(value: Value, key: string, stored: Cell, step: Step): void {
   if (value === PRIMITIVE || key === "lastIndex") return;
   note(value, step, "write", key);
-  if (key === "" && FLAT.test(value.type)) return;
   keep(stored, step);
   value.field(key).add(stored);
   if (key === "") return;
