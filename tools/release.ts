@@ -7,13 +7,13 @@
 
 import { toolFlags } from "./common/flags.ts";
 import { readManifest, root } from "./common/package.ts";
-import { PATH, printLine, run } from "./common/run.ts";
+import { pathWithDeno, printLine, run } from "./common/run.ts";
 import { checkPublish } from "./release/publish.ts";
 
 /** Builds the tarball, and returns whether that worked. npm runs `release/npm_dist.ts` for its contents. */
 async function packForNpm(): Promise<boolean> {
   const command = ["npm", "pack", "--loglevel=warn"] as const;
-  const { code, output } = await run(command, { cwd: root, env: { PATH }, quiet: true });
+  const { code, output } = await run(command, { cwd: root, env: { PATH: pathWithDeno() }, quiet: true });
   printLine(code === 0 ? `npm: built ${/^\S+\.tgz$/m.exec(output)?.[0]}` : output.trimEnd());
   return code === 0;
 }

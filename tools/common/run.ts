@@ -28,7 +28,9 @@ export interface RunOptions {
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
 
 /** Search path with which a command that starts `deno` gets the version that runs this program. */
-export const PATH: string = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
+export function pathWithDeno(): string {
+  return [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
+}
 
 /** Prints a line to stdout. */
 export function printLine(line: string): void {

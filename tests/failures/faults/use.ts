@@ -6,7 +6,7 @@ export const USE: Faults = {
     what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",
     tests: [[
       "tests/jsr_test.ts",
-      "README.md's links to a clone keep the project's own imports, and need to read only both folders",
+      "README.md's link to a clone warns of nothing, keeps the project's own imports, and reads only both folders",
     ]],
   },
   U2: {
