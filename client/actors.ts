@@ -36,7 +36,7 @@ import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
 import { callValuesOf, checkBesideClasses } from "./functions/function_source.ts";
-import type { CapturedObjects } from "./functions/shared_objects.ts";
+import type { CapturedObjects } from "./functions/bodies/shared_objects.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./connection/inproc_payload_copies.ts";

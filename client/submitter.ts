@@ -6,9 +6,9 @@ import { checkArgument, checkOptions } from "../runtime/options/options.ts";
 import { actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
-import { watchStatics } from "./functions/changed_classes.ts";
+import { watchStatics } from "./functions/bodies/changed_classes.ts";
 import { functionBody, makerOf, ownBody } from "./functions/function_source.ts";
-import { placeholderFor, refuseAsTask } from "./functions/known_bodies.ts";
+import { placeholderFor, refuseAsTask } from "./functions/bodies/known_bodies.ts";
 import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run_on_workers.ts";
@@ -21,7 +21,7 @@ import { TaskSubmitter } from "./submit/task_submitter.ts";
 import { timesOf } from "./options/retry_policy.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./options/task_options.ts";
 import { KEY_PREFIX } from "./submit/tokenize.ts";
-import type { AnyFunction } from "./functions/source_body.ts";
+import type { AnyFunction } from "./functions/bodies/source_body.ts";
 
 /**
  * A wrapper for a Python function: each call submits a task, and returns its Future immediately. See

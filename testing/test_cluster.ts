@@ -19,7 +19,7 @@ import { THREADS } from "../worker/driver/options.ts";
 import type { Way } from "./network_conditions.ts";
 import { SCHEDULER_ADDRESS, TestClusterEngine } from "./test_cluster_engine.ts";
 import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
-import { shareGlobals } from "../client/functions/program_globals.ts";
+import { shareGlobals } from "../client/functions/variables/program_globals.ts";
 import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";
 import { FaultInjector } from "./fault_injector.ts";

@@ -6,8 +6,8 @@
 import type { CachedBody, GraphRow } from "../../protocol/messages/functions/cached_tasks.ts";
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { bodyHash } from "../functions/body_hash.ts";
-import { joinLabels, labelOf } from "../functions/function_labels.ts";
+import { bodyHash } from "../functions/common/body_hash.ts";
+import { joinLabels, labelOf } from "../functions/common/function_labels.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 

@@ -17,21 +17,21 @@ import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { encodeClone } from "../../protocol/values/clone/encode.ts";
 import type { Link, Rejection } from "../../protocol/values/clone/format.ts";
 import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
-import { bodyHash, withFields } from "./body_hash.ts";
+import { bodyHash, withFields } from "./common/body_hash.ts";
 import { shareSite } from "./program/call_sites.ts";
 import { bodyToRebuild, Capture, type Plan, planOfValue } from "./function_plans.ts";
-import { FunctionSourceError, refusal } from "./function_refusals.ts";
-import { closures, isFuture, noteErrorClass } from "./known_bodies.ts";
-import { automaticName } from "./own_classes.ts";
-import { globalHolders } from "./outer_variables.ts";
-import { isSmallData, LARGE_BYTES, readPartOf } from "./sent_values.ts";
-import { CapturedObjects, type Known, objectsIn } from "./shared_objects.ts";
-import { isInProgram } from "./shadowed_names.ts";
-import { rebuildingOf } from "./rebuild_decisions.ts";
-import { joinRebuilt, rebuiltBody } from "./rebuilt_bodies.ts";
-import { type AnyFunction, isClass, type NamedFunctionBody } from "./source_body.ts";
-import { KEY, variableWithKey, whyNotCaptured } from "./uncapturable_values.ts";
-import { refuseHindered, variableOf } from "./value_origins.ts";
+import { FunctionSourceError, refusal } from "./common/function_refusals.ts";
+import { closures, isFuture, noteErrorClass } from "./bodies/known_bodies.ts";
+import { automaticName } from "./variables/own_classes.ts";
+import { globalHolders } from "./variables/outer_variables.ts";
+import { isSmallData, LARGE_BYTES, readPartOf } from "./variables/sent_values.ts";
+import { CapturedObjects, type Known, objectsIn } from "./bodies/shared_objects.ts";
+import { isInProgram } from "./variables/shadowed_names.ts";
+import { rebuildingOf } from "./state/rebuild_decisions.ts";
+import { joinRebuilt, rebuiltBody } from "./bodies/rebuilt_bodies.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody } from "./bodies/source_body.ts";
+import { KEY, variableWithKey, whyNotCaptured } from "./variables/uncapturable_values.ts";
+import { refuseHindered, variableOf } from "./variables/value_origins.ts";
 
 /**
  * Number of levels of a value that {@linkcode roughSize} looks at, and of entries that it samples in each.

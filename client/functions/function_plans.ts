@@ -10,13 +10,13 @@
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { scopesNeed } from "../../internal/v8/function_scopes.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { bodyHash } from "./body_hash.ts";
+import { bodyHash } from "./common/body_hash.ts";
 import type { Later } from "./program/call_sites.ts";
-import { findReplacedMethod, hasStatics } from "./changed_classes.ts";
-import { globalOwnerOf, THREAD_GLOBALS } from "./executor_global_names.ts";
-import { withLabel } from "./function_labels.ts";
-import { freeNamesOf, FunctionSourceError, refuse } from "./function_refusals.ts";
-import { bodies, type Closure, closures, isPlaceholder, refusals } from "./known_bodies.ts";
+import { findReplacedMethod, hasStatics } from "./bodies/changed_classes.ts";
+import { globalOwnerOf, THREAD_GLOBALS } from "./common/executor_global_names.ts";
+import { withLabel } from "./common/function_labels.ts";
+import { freeNamesOf, FunctionSourceError, refuse } from "./common/function_refusals.ts";
+import { bodies, type Closure, closures, isPlaceholder, refusals } from "./bodies/known_bodies.ts";
 import {
   hasGlobals,
   type Origins,
@@ -24,12 +24,12 @@ import {
   outerVariablesOf,
   replacements,
   valuesOf,
-} from "./outer_variables.ts";
-import { usesChangedGlobal } from "./program_globals.ts";
-import { isInProgram } from "./shadowed_names.ts";
-import type { Hindrance, Rebuilding } from "./rebuild_decisions.ts";
-import { rebuiltBody } from "./rebuilt_bodies.ts";
-import { withLinesToWrite } from "./refusal_advice.ts";
+} from "./variables/outer_variables.ts";
+import { usesChangedGlobal } from "./variables/program_globals.ts";
+import { isInProgram } from "./variables/shadowed_names.ts";
+import type { Hindrance, Rebuilding } from "./state/rebuild_decisions.ts";
+import { rebuiltBody } from "./bodies/rebuilt_bodies.ts";
+import { withLinesToWrite } from "./common/refusal_advice.ts";
 import {
   type AnyFunction,
   checkProperties,
@@ -41,10 +41,15 @@ import {
   nameOf,
   type SourceOptions,
   textOf,
-} from "./source_body.ts";
+} from "./bodies/source_body.ts";
 import type { Recipe } from "./state/state_rule.ts";
-import { isCopyable } from "./uncapturable_values.ts";
-import { exportOf, rebuildingOfExport, rebuildingOfSource, refuseHindered } from "./value_origins.ts";
+import { isCopyable } from "./variables/uncapturable_values.ts";
+import {
+  exportOf,
+  rebuildingOfExport,
+  rebuildingOfSource,
+  refuseHindered,
+} from "./variables/value_origins.ts";
 
 /** How one function or class is sent. */
 export interface Plan {

@@ -4,17 +4,17 @@
  */
 
 import { CALL_VALUES, type CallValues } from "../../protocol/messages/functions/call_values.ts";
-import { variantsBy } from "./body_hash.ts";
+import { variantsBy } from "./common/body_hash.ts";
 import { type Later, shareSite } from "./program/call_sites.ts";
-import { withEnvironment } from "./environment_names.ts";
+import { withEnvironment } from "./bodies/environment_names.ts";
 import { closureBody } from "./closure_body.ts";
 import { Capture, knownBody, planOfTask, planOfValue } from "./function_plans.ts";
-import { FunctionSourceError } from "./function_refusals.ts";
-import { inlineLabel, labelOf, NAMELESS } from "./function_labels.ts";
+import { FunctionSourceError } from "./common/function_refusals.ts";
+import { inlineLabel, labelOf, NAMELESS } from "./common/function_labels.ts";
 import { classCount, currentClasses, registerReturned, withOwnClasses } from "./registered_classes.ts";
-import { checkApart } from "./shared_objects.ts";
-import { bodies, closures, isPlaceholder, placeholderFor } from "./known_bodies.ts";
-import { type AnyFunction, isClass, type NamedFunctionBody, nameOf, textOf } from "./source_body.ts";
+import { checkApart } from "./bodies/shared_objects.ts";
+import { bodies, closures, isPlaceholder, placeholderFor } from "./bodies/known_bodies.ts";
+import { type AnyFunction, isClass, type NamedFunctionBody, nameOf, textOf } from "./bodies/source_body.ts";
 
 export { type AnyFunction, FunctionSourceError, type NamedFunctionBody };
 

@@ -5,10 +5,10 @@
 
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { bodyHash } from "./body_hash.ts";
-import { joinLabels, labelOf } from "./function_labels.ts";
+import { bodyHash } from "./common/body_hash.ts";
+import { joinLabels, labelOf } from "./common/function_labels.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
-import { registerBody } from "./known_bodies.ts";
+import { registerBody } from "./bodies/known_bodies.ts";
 
 /** Maximum number of characters of a step's name. Two such names fit within the limit of `shortName`. */
 const PART_LENGTH_MAX = 20;

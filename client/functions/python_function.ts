@@ -5,7 +5,7 @@ import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
 import { definedBy, EVAL } from "../../protocol/pickle/function_from_source.ts";
 import { valueForPython } from "../../protocol/values/python/convert.ts";
-import { bodyHash } from "./body_hash.ts";
+import { bodyHash } from "./common/body_hash.ts";
 import { MAKE_FUNCTION_PY } from "./embedded.generated.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 

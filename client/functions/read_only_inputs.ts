@@ -2,10 +2,10 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { typenameOf } from "../../protocol/values/serialize.ts";
-import { variantsBy } from "./body_hash.ts";
+import { variantsBy } from "./common/body_hash.ts";
 import { shareSite } from "./program/call_sites.ts";
 import { type NamedFunctionBody, ownBody } from "./function_source.ts";
-import { closures, registerBody } from "./known_bodies.ts";
+import { closures, registerBody } from "./bodies/known_bodies.ts";
 
 const promised = variantsBy((read_only: true) => ({ read_only }));
 

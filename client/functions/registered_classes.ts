@@ -25,14 +25,14 @@ import {
 } from "../../protocol/values/clone/value_types.ts";
 import { callingFiles } from "./program/call_sites.ts";
 import { registeredBodies } from "./closure_body.ts";
-import { noteHome } from "./exported_functions.ts";
-import { FunctionSourceError } from "./function_refusals.ts";
-import { automaticName, lineOf, returnedClasses } from "./own_classes.ts";
-import type { CapturedObjects } from "./shared_objects.ts";
-import { hiddenStateOf } from "./hidden_state.ts";
-import { isSubstituted, noteErrorClass } from "./known_bodies.ts";
-import { withoutAdvice } from "./refusal_advice.ts";
-import type { AnyFunction } from "./source_body.ts";
+import { noteHome } from "./variables/exported_functions.ts";
+import { FunctionSourceError } from "./common/function_refusals.ts";
+import { automaticName, lineOf, returnedClasses } from "./variables/own_classes.ts";
+import type { CapturedObjects } from "./bodies/shared_objects.ts";
+import { hiddenStateOf } from "./variables/hidden_state.ts";
+import { isSubstituted, noteErrorClass } from "./bodies/known_bodies.ts";
+import { withoutAdvice } from "./common/refusal_advice.ts";
+import type { AnyFunction } from "./bodies/source_body.ts";
 
 /** Options of {@linkcode registerClass}. */
 export interface RegisterClassOptions<C extends abstract new (...args: never[]) => object, Data> {

@@ -3,9 +3,9 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../runtime/options/options.ts";
-import { moduleBody } from "./module_body.ts";
+import { moduleBody } from "./bodies/module_body.ts";
 import { adviceFor, exactPackage } from "./modules/package_versions.ts";
-import { registerBody } from "./known_bodies.ts";
+import { registerBody } from "./bodies/known_bodies.ts";
 import { type ModuleGraph, readModuleGraph } from "./modules/module_graph.ts";
 
 /** Schemes that a worker can import from. */

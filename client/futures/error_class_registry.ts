@@ -5,7 +5,7 @@ import { checkArgument } from "../../runtime/options/options.ts";
 import { FUNCTION } from "../../internal/options/validators.ts";
 import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import { withSourceLines } from "../functions/program/call_sites.ts";
-import { sentErrorClasses } from "../functions/known_bodies.ts";
+import { sentErrorClasses } from "../functions/bodies/known_bodies.ts";
 
 export type { ErrorClass };
 

@@ -1,6 +1,6 @@
 /** Handles on results that live on the cluster. */
 
-import { findFuturesBy } from "../functions/known_bodies.ts";
+import { findFuturesBy } from "../functions/bodies/known_bodies.ts";
 import type { Platform } from "../../comm/core/injected_dependencies.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";

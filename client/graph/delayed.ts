@@ -11,7 +11,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_optio
 import type { Key } from "../../protocol/messages/types/field_validators.ts";
 import { adviseAgainstSending } from "../../protocol/values/clone/error_hints.ts";
 import { argumentsFor, checkBesideClasses, functionBody } from "../functions/function_source.ts";
-import { placeholderFor, refuseAsTask } from "../functions/known_bodies.ts";
+import { placeholderFor, refuseAsTask } from "../functions/bodies/known_bodies.ts";
 import { type Future, isFuture, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { handleNumbers, IN_ARGUMENTS, isFlat } from "../submit/arguments.ts";

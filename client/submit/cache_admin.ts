@@ -4,8 +4,8 @@ import { checkArgument, checkOptions, type Validators } from "../../runtime/opti
 import { STRING } from "../../internal/options/validators.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { bodyHash } from "../functions/body_hash.ts";
-import { placeholderFor } from "../functions/known_bodies.ts";
+import { bodyHash } from "../functions/common/body_hash.ts";
+import { placeholderFor } from "../functions/bodies/known_bodies.ts";
 import { type SubmitHost, TaskSubmitter } from "./task_submitter.ts";
 import { absoluteFolder, CACHE_FOLDER } from "../cache/location.ts";
 

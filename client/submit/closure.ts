@@ -6,9 +6,9 @@ import { FUNCTION } from "../../internal/options/validators.ts";
 import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { closureBody } from "../functions/closure_body.ts";
 import { Capture, planOfClosure } from "../functions/function_plans.ts";
-import { closures, isSubstituted, registerBody } from "../functions/known_bodies.ts";
+import { closures, isSubstituted, registerBody } from "../functions/bodies/known_bodies.ts";
 import { withOwnClasses } from "../functions/registered_classes.ts";
-import type { AnyFunction } from "../functions/source_body.ts";
+import type { AnyFunction } from "../functions/bodies/source_body.ts";
 
 /**
  * Returns `fn`, marked so that it is sent to workers together with the outer variables in `values`. Write the

@@ -14,7 +14,7 @@ import type { Reference, TaskArguments } from "../../protocol/messages/types/run
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
-import { portableHash } from "../functions/portable_hash.ts";
+import { portableHash } from "../functions/bodies/portable_hash.ts";
 import { keyOf, taskToken } from "./tokenize.ts";
 
 const logger = getLogger("distributed.client");

@@ -20,7 +20,7 @@ import {
   functionBody,
   type NamedFunctionBody,
 } from "../functions/function_source.ts";
-import { placeholderFor } from "../functions/known_bodies.ts";
+import { placeholderFor } from "../functions/bodies/known_bodies.ts";
 import { classCount } from "../functions/registered_classes.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";

@@ -5,7 +5,7 @@
 
 import type { Delayed } from "../../client/graph/delayed.ts";
 import { delayedIn } from "../../client/graph/graph.ts";
-import { joinLabels } from "../../client/functions/function_labels.ts";
+import { joinLabels } from "../../client/functions/common/function_labels.ts";
 import type { TaskOptions } from "../../client/options/task_options.ts";
 import type { Job } from "../common/job.ts";
 import {

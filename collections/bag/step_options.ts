@@ -1,6 +1,6 @@
 /** The options of a Bag's steps: their public types, and what a step keeps of them. */
 
-import { NAMELESS } from "../../client/functions/function_labels.ts";
+import { NAMELESS } from "../../client/functions/common/function_labels.ts";
 import { type AnyFunction, labelOfValue, ownBody } from "../../client/functions/function_source.ts";
 import { checkLimit, LIMIT_OPTIONS, limitOf } from "../../client/options/limit_options.ts";
 import {

@@ -4,9 +4,9 @@
  * once, as the values of a closure.
  */
 
-import { bodyHash } from "../../client/functions/body_hash.ts";
+import { bodyHash } from "../../client/functions/common/body_hash.ts";
 import { type AnyFunction, ownBody } from "../../client/functions/function_source.ts";
-import { placeholderFor } from "../../client/functions/known_bodies.ts";
+import { placeholderFor } from "../../client/functions/bodies/known_bodies.ts";
 import { closure } from "../../client/submit/closure.ts";
 import { type Delayed, delayed, type Later } from "../../client/graph/delayed.ts";
 import type { TaskOptions } from "../../client/options/task_options.ts";

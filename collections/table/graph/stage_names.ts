@@ -1,7 +1,7 @@
 /** The names of a query's steps in `explain`, and those of its stages in the job's record. */
 
 import type { Submitter } from "../../../client/client.ts";
-import { bodyHash } from "../../../client/functions/body_hash.ts";
+import { bodyHash } from "../../../client/functions/common/body_hash.ts";
 import { sessionOf } from "../../../client/submitter.ts";
 import { STEPS_MAX } from "../../../protocol/messages/streams/running_tasks.ts";
 import type { Step } from "../tasks/common/contract.ts";

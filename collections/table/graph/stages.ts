@@ -3,7 +3,7 @@
  * only make the query longer; tasks are made when an end consumes the stage, one for each partition.
  */
 
-import { joinLabels } from "../../../client/functions/function_labels.ts";
+import { joinLabels } from "../../../client/functions/common/function_labels.ts";
 import type { Future } from "../../../client/futures/future.ts";
 import type { Delayed } from "../../../client/graph/delayed.ts";
 import { delayedIn } from "../../../client/graph/graph.ts";

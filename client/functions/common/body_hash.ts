@@ -1,9 +1,9 @@
 /** The content hash that identifies a serialized function. */
 
 import { createHash } from "node:crypto";
-import type { FunctionHash } from "../../protocol/messages/types/field_validators.ts";
-import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import type { FunctionBody } from "../state/stimulus.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import type { FunctionBody } from "../../state/stimulus.ts";
 
 /** Returns the SHA-256 of a serialized function, in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {

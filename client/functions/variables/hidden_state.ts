@@ -1,8 +1,8 @@
 /** Finds state of a class's instances that is not in their own properties, and so would not be sent. */
 
 import type { AnyNode } from "acorn";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import { type AnyFunction, isClass, textOf } from "./source_body.ts";
+import { parseFunction } from "../../../analysis/functions/parse_function.ts";
+import { type AnyFunction, isClass, textOf } from "../bodies/source_body.ts";
 import {
   identifierOf,
   isCall,
@@ -11,7 +11,7 @@ import {
   keyOf,
   membersOf,
   nodesIn,
-} from "../../analysis/functions/ast_helpers.ts";
+} from "../../../analysis/functions/ast_helpers.ts";
 
 /** The helpers that TypeScript, Babel, SWC and esbuild compile `#private` fields to. */
 const COMPILED_PRIVATE = /\b_+(?:class_?private_?field|private(?:Add|Get|Set))\w*(?=\)?\()/i;

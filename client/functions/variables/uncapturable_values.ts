@@ -7,17 +7,17 @@ import { Buffer } from "node:buffer";
 import process from "node:process";
 import { inspect } from "node:util";
 import { isProxy } from "node:util/types";
-import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
-import { isActor } from "../../protocol/messages/requests/actor_handles.ts";
-import { encodeClone } from "../../protocol/values/clone/encode.ts";
-import type { Rejection } from "../../protocol/values/clone/format.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
-import { globalOwnerOf } from "./executor_global_names.ts";
-import { isFuture, isSubstituted } from "./known_bodies.ts";
+import { isPlainPrototype } from "../../../protocol/msgpack/plain_data.ts";
+import { isActor } from "../../../protocol/messages/requests/actor_handles.ts";
+import { encodeClone } from "../../../protocol/values/clone/encode.ts";
+import type { Rejection } from "../../../protocol/values/clone/format.ts";
+import { parseFunction } from "../../../analysis/functions/parse_function.ts";
+import { outerNamesOf } from "../../../analysis/functions/free_variables.ts";
+import { globalOwnerOf } from "../common/executor_global_names.ts";
+import { isFuture, isSubstituted } from "../bodies/known_bodies.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
-import { nodesIn } from "../../analysis/functions/ast_helpers.ts";
+import { type AnyFunction, textOf } from "../bodies/source_body.ts";
+import { nodesIn } from "../../../analysis/functions/ast_helpers.ts";
 
 /** What every private key in PEM form has. */
 export const KEY_MARK = "PRIVATE KEY-----";

@@ -1,14 +1,14 @@
 /** Reads the outer variables of a function, and checks that a task can use copies of them. */
 
 import { isModuleNamespaceObject } from "node:util/types";
-import { isChangeOf } from "../../analysis/functions/outer_uses.ts";
-import { readScopes, type Scope, scopesNeed } from "../../internal/v8/function_scopes.ts";
-import { GLOBAL_OBJECTS, TASK_NAMES } from "./executor_global_names.ts";
-import { placeIn, refusal, refuse, refuseFree, shown } from "./function_refusals.ts";
+import { isChangeOf } from "../../../analysis/functions/outer_uses.ts";
+import { readScopes, type Scope, scopesNeed } from "../../../internal/v8/function_scopes.ts";
+import { GLOBAL_OBJECTS, TASK_NAMES } from "../common/executor_global_names.ts";
+import { placeIn, refusal, refuse, refuseFree, shown } from "../common/function_refusals.ts";
 import { isAdded, isCache, isReplaced } from "./program_globals.ts";
 import { findShadowed, isInProgram } from "./shadowed_names.ts";
-import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
-import type { Hindrance } from "./rebuild_decisions.ts";
+import { type AnyFunction, type NamedFunctionBody, textOf } from "../bodies/source_body.ts";
+import type { Hindrance } from "../state/rebuild_decisions.ts";
 import { originOf, type OuterName, type User } from "./value_origins.ts";
 
 /**

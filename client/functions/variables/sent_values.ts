@@ -3,11 +3,11 @@
  */
 
 import { isProxy } from "node:util/types";
-import type { Reads } from "../../analysis/functions/property_reads.ts";
-import { isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
-import { encodePlain } from "../../protocol/msgpack/plain_encode.ts";
-import type { Known } from "./shared_objects.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+import type { Reads } from "../../../analysis/functions/property_reads.ts";
+import { isPlainPrototype } from "../../../protocol/msgpack/plain_data.ts";
+import { encodePlain } from "../../../protocol/msgpack/plain_encode.ts";
+import type { Known } from "../bodies/shared_objects.ts";
+import { type AnyFunction, textOf } from "../bodies/source_body.ts";
 import { isEnvironment, KEY_MARK, readsOnlyThis, whyNotCaptured } from "./uncapturable_values.ts";
 
 /** Values of fewer bytes are in no warning, and may be sent with each task. */

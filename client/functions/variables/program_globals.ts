@@ -1,10 +1,10 @@
 /** Tells the globals that the program has added or replaced from those of the platform. */
 
-import { isProgram } from "../../runtime/task_client_interface.ts";
-import { type GlobalUses, THREAD_GLOBALS } from "./executor_global_names.ts";
-import { programFiles } from "./program/program_files.ts";
+import { isProgram } from "../../../runtime/task_client_interface.ts";
+import { type GlobalUses, THREAD_GLOBALS } from "../common/executor_global_names.ts";
+import { programFiles } from "../program/program_files.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+import { type AnyFunction, textOf } from "../bodies/source_body.ts";
 
 /** The globals of a program's platform that threads lack, and that are enumerable like assigned ones. */
 const OF_PROGRAMS =

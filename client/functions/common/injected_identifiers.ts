@@ -4,10 +4,16 @@
  */
 
 import type { AnyNode } from "acorn";
-import { IS_BUNDLED } from "../../runtime/modules/package_files.ts";
-import type { NameUse } from "../../analysis/functions/free_variables.ts";
+import { IS_BUNDLED } from "../../../runtime/modules/package_files.ts";
+import type { NameUse } from "../../../analysis/functions/free_variables.ts";
 import { TASK_NAMES } from "./executor_global_names.ts";
-import { childrenOf, identifierOf, isCall, nameOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
+import {
+  childrenOf,
+  identifierOf,
+  isCall,
+  nameOf,
+  nodesIn,
+} from "../../../analysis/functions/ast_helpers.ts";
 
 /**
  * The variable names that Vitest, esbuild, TypeScript and Babel give this package when they rewrite its

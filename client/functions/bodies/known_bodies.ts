@@ -1,6 +1,6 @@
 /** What is known about particular function objects, apart from their source. */
 
-import { type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
+import { type ErrorClass, isErrorClass } from "../../../protocol/values/errors/error_builder.ts";
 import type { AnyFunction, NamedFunctionBody } from "./source_body.ts";
 
 /** Returns the current body of a function. See `functionBody` for `isForOneTask`. */

@@ -4,12 +4,12 @@
  */
 
 import type { AnyNode } from "acorn";
-import { isOwnEntry, occurrencesOf } from "./program/call_sites.ts";
-import { refuse } from "./function_refusals.ts";
-import { rebuildingOf } from "./rebuild_decisions.ts";
+import { isOwnEntry, occurrencesOf } from "../program/call_sites.ts";
+import { refuse } from "../common/function_refusals.ts";
+import { rebuildingOf } from "../state/rebuild_decisions.ts";
 import { graphOfImport } from "./module_body.ts";
-import { resolveInProgram } from "./modules/program_imports.ts";
-import { nodesIn, stringOf } from "../../analysis/functions/ast_helpers.ts";
+import { resolveInProgram } from "../modules/program_imports.ts";
+import { nodesIn, stringOf } from "../../../analysis/functions/ast_helpers.ts";
 
 /** A bare specifier or a package in a function's source: the offsets of its literal, and its value. */
 export type BareImport = readonly [start: number, end: number, name: string];

@@ -3,17 +3,17 @@
  * that it sends, and those that a task's function visibly makes its result of.
  */
 
-import { isFunctionNode } from "../../analysis/functions/ast_helpers.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import { findMakers, type Maker } from "../../analysis/functions/returned_names.ts";
-import { readScopes } from "../../internal/v8/function_scopes.ts";
-import { classNamed } from "../../protocol/values/clone/value_types.ts";
-import { bodyHash } from "./body_hash.ts";
+import { isFunctionNode } from "../../../analysis/functions/ast_helpers.ts";
+import { parseFunction } from "../../../analysis/functions/parse_function.ts";
+import { findMakers, type Maker } from "../../../analysis/functions/returned_names.ts";
+import { readScopes } from "../../../internal/v8/function_scopes.ts";
+import { classNamed } from "../../../protocol/values/clone/value_types.ts";
+import { bodyHash } from "../common/body_hash.ts";
 import { hiddenStateOf } from "./hidden_state.ts";
-import { closures } from "./known_bodies.ts";
-import { programFiles } from "./program/program_files.ts";
+import { closures } from "../bodies/known_bodies.ts";
+import { programFiles } from "../program/program_files.ts";
 import { isInProgram } from "./shadowed_names.ts";
-import { type AnyFunction, isClass, nameOf, textOf } from "./source_body.ts";
+import { type AnyFunction, isClass, nameOf, textOf } from "../bodies/source_body.ts";
 
 const prefixes = new WeakMap<AnyFunction, string | undefined>();
 

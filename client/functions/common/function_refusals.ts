@@ -1,8 +1,8 @@
 /** The errors for functions that can't be sent to a worker. */
 
-import { DISTRIBUTED } from "../../internal/errors.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { currentCall } from "./program/call_sites.ts";
+import { DISTRIBUTED } from "../../../internal/errors.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { currentCall } from "../program/call_sites.ts";
 import { noteOnMinified } from "./injected_identifiers.ts";
 
 /** A position in a function's source. */

@@ -5,12 +5,12 @@
  */
 
 import { isProxy } from "node:util/types";
-import { mayCompareObjects } from "../../analysis/functions/identity_uses.ts";
-import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
-import { isFloatList } from "../../internal/v8/float_arrays.ts";
-import { entriesOf, type Place, type Step } from "../../protocol/messages/functions/call_values.ts";
-import { classWithPrototype } from "../../protocol/values/clone/value_types.ts";
-import { refuse } from "./function_refusals.ts";
+import { mayCompareObjects } from "../../../analysis/functions/identity_uses.ts";
+import { type ParsedFunction, parseFunction } from "../../../analysis/functions/parse_function.ts";
+import { isFloatList } from "../../../internal/v8/float_arrays.ts";
+import { entriesOf, type Place, type Step } from "../../../protocol/messages/functions/call_values.ts";
+import { classWithPrototype } from "../../../protocol/values/clone/value_types.ts";
+import { refuse } from "../common/function_refusals.ts";
 
 /** What is known about the objects of one closure. */
 export interface Known {

@@ -1,11 +1,11 @@
-/** Applies the rule for state (`state/state_rule.ts`) once to each declaration, and explains a refusal. */
+/** Applies the rule for state (`state_rule.ts`) once to each declaration, and explains a refusal. */
 
-import { isCall } from "../../analysis/functions/ast_helpers.ts";
-import { COMMAND_LINE } from "./function_refusals.ts";
-import { placeOfOffset } from "./program/call_sites.ts";
-import { isExternal, type Site } from "./program/module_outline.ts";
-import { changeOf, hasChanged } from "./program/program_files.ts";
-import { judge, type Obstacle, type Recipe, type Root } from "./state/state_rule.ts";
+import { isCall } from "../../../analysis/functions/ast_helpers.ts";
+import { COMMAND_LINE } from "../common/function_refusals.ts";
+import { placeOfOffset } from "../program/call_sites.ts";
+import { isExternal, type Site } from "../program/module_outline.ts";
+import { changeOf, hasChanged } from "../program/program_files.ts";
+import { judge, type Obstacle, type Recipe, type Root } from "./state_rule.ts";
 
 /** Why something is not rebuilt, and what to do. */
 export interface Hindrance {

@@ -1,25 +1,25 @@
 /** Serializes a function or class as its source. The values of its outer variables are not part of that. */
 
 import type { AnyNode } from "acorn";
-import { programUrl } from "../../runtime/modules/local_files.ts";
-import { shortName } from "../../internal/short_names.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
-import type { PropertyTest } from "../../analysis/functions/function_properties.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import type { FunctionBody } from "../state/stimulus.ts";
-import { bodyHash, withFields } from "./body_hash.ts";
-import { callingFile, type Later, rememberSite } from "./program/call_sites.ts";
+import { programUrl } from "../../../runtime/modules/local_files.ts";
+import { shortName } from "../../../internal/short_names.ts";
+import { parseFunction } from "../../../analysis/functions/parse_function.ts";
+import type { PropertyTest } from "../../../analysis/functions/function_properties.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import type { FunctionBody } from "../../state/stimulus.ts";
+import { bodyHash, withFields } from "../common/body_hash.ts";
+import { callingFile, type Later, rememberSite } from "../program/call_sites.ts";
 import { findReplacedMethod } from "./changed_classes.ts";
 import { type BareImport, resolveImports } from "./dynamic_imports.ts";
-import { NAMELESS, withLabel } from "./function_labels.ts";
+import { NAMELESS, withLabel } from "../common/function_labels.ts";
 import type { CapturedObjects } from "./shared_objects.ts";
-import { refuse } from "./function_refusals.ts";
-import type { Recipe } from "./state/state_rule.ts";
+import { refuse } from "../common/function_refusals.ts";
+import type { Recipe } from "../state/state_rule.ts";
 import { type SourceAnalysis, standaloneSource, type Surroundings } from "./standalone_source.ts";
-import { writesOf } from "../../analysis/functions/assignment_targets.ts";
-import { outerNamesOf } from "../../analysis/functions/free_variables.ts";
-import { THREAD_GLOBALS } from "./executor_global_names.ts";
-import { identifierOf, keyNodeOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
+import { writesOf } from "../../../analysis/functions/assignment_targets.ts";
+import { outerNamesOf } from "../../../analysis/functions/free_variables.ts";
+import { THREAD_GLOBALS } from "../common/executor_global_names.ts";
+import { identifierOf, keyNodeOf, nodesIn } from "../../../analysis/functions/ast_helpers.ts";
 
 /** Any function. */
 export type AnyFunction = (...args: never[]) => unknown;

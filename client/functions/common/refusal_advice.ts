@@ -1,6 +1,6 @@
 /** Completes the refusal of a function with the code to write instead. */
 
-import { runtime } from "../../internal/js_runtime_compat.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { freeNamesOf, FunctionSourceError, LINE_SHOWN } from "./function_refusals.ts";
 
 /** The function that an error is about. */

@@ -1,8 +1,8 @@
 /** Finds the changes that a program has made to a class since its definition, which its source lacks. */
 
 import { inspect } from "node:util";
-import { membersOf } from "../../analysis/functions/ast_helpers.ts";
-import { parseFunction } from "../../analysis/functions/parse_function.ts";
+import { membersOf } from "../../../analysis/functions/ast_helpers.ts";
+import { parseFunction } from "../../../analysis/functions/parse_function.ts";
 
 /** Returns the name of a method or accessor that is not the one in `source`, the text of the class. */
 export function findReplacedMethod(type: object, source: string): string | undefined {

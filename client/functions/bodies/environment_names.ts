@@ -4,12 +4,12 @@
  * result.
  */
 
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { bodiesIn, classRows } from "../../protocol/messages/functions/call_layout.ts";
-import { fieldsOfBody } from "../../protocol/messages/functions/function_name.ts";
-import { isRecord } from "../../protocol/messages/types/field_validators.ts";
-import { variantsBy } from "./body_hash.ts";
-import { shareSite } from "./program/call_sites.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { bodiesIn, classRows } from "../../../protocol/messages/functions/call_layout.ts";
+import { fieldsOfBody } from "../../../protocol/messages/functions/function_name.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
+import { variantsBy } from "../common/body_hash.ts";
+import { shareSite } from "../program/call_sites.ts";
 import type { NamedFunctionBody } from "./source_body.ts";
 
 /**

@@ -4,10 +4,10 @@
  */
 
 import { posix } from "node:path";
-import { isRecord } from "../../protocol/messages/types/field_validators.ts";
-import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import type { FunctionBody } from "../state/stimulus.ts";
-import { bodyHash } from "./body_hash.ts";
+import { isRecord } from "../../../protocol/messages/types/field_validators.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import type { FunctionBody } from "../../state/stimulus.ts";
+import { bodyHash } from "../common/body_hash.ts";
 
 const hashes = new WeakMap<Uint8Array, FunctionBody["hash"]>();
 

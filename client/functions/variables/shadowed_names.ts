@@ -5,11 +5,11 @@
 
 import type { Program } from "acorn";
 import process from "node:process";
-import { globalsUsedIn, type NameUse } from "../../analysis/functions/free_variables.ts";
-import { TASK_NAMES } from "./executor_global_names.ts";
-import { outlineOf } from "./program/module_outline.ts";
-import { type ProgramFile, programFiles } from "./program/program_files.ts";
-import { type AnyFunction, textOf } from "./source_body.ts";
+import { globalsUsedIn, type NameUse } from "../../../analysis/functions/free_variables.ts";
+import { TASK_NAMES } from "../common/executor_global_names.ts";
+import { outlineOf } from "../program/module_outline.ts";
+import { type ProgramFile, programFiles } from "../program/program_files.ts";
+import { type AnyFunction, textOf } from "../bodies/source_body.ts";
 
 /**
  * Returns those of `uses` that refer to a declaration outside the function, in any place where the program

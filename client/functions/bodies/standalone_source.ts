@@ -3,20 +3,25 @@
  * about it.
  */
 
-import { findOuterAssignment, findSelfAssignment } from "../../analysis/functions/assignment_targets.ts";
-import { findCommandLine } from "../../analysis/functions/command_line.ts";
-import { findDependencies, type NameUse } from "../../analysis/functions/free_variables.ts";
-import { findOwnProperties, type PropertyTest } from "../../analysis/functions/function_properties.ts";
-import { type Change, findChanges } from "../../analysis/functions/outer_uses.ts";
-import { findReads, type Reads } from "../../analysis/functions/property_reads.ts";
-import { type ParsedFunction, parseFunction } from "../../analysis/functions/parse_function.ts";
-import { findSharing } from "../../analysis/functions/sharing_allow_list.ts";
-import { findStrictDifference } from "../../analysis/functions/strict_mode.ts";
-import type { StopPoints } from "../../protocol/messages/functions/cancellation_points.ts";
-import type { Sharing } from "../../protocol/messages/functions/input_access_mode.ts";
-import { findStopPoints } from "../../protocol/find_stop_points.ts";
+import { findOuterAssignment, findSelfAssignment } from "../../../analysis/functions/assignment_targets.ts";
+import { findCommandLine } from "../../../analysis/functions/command_line.ts";
+import { findDependencies, type NameUse } from "../../../analysis/functions/free_variables.ts";
+import { findOwnProperties, type PropertyTest } from "../../../analysis/functions/function_properties.ts";
+import { type Change, findChanges } from "../../../analysis/functions/outer_uses.ts";
+import { findReads, type Reads } from "../../../analysis/functions/property_reads.ts";
+import { type ParsedFunction, parseFunction } from "../../../analysis/functions/parse_function.ts";
+import { findSharing } from "../../../analysis/functions/sharing_allow_list.ts";
+import { findStrictDifference } from "../../../analysis/functions/strict_mode.ts";
+import type { StopPoints } from "../../../protocol/messages/functions/cancellation_points.ts";
+import type { Sharing } from "../../../protocol/messages/functions/input_access_mode.ts";
+import { findStopPoints } from "../../../protocol/find_stop_points.ts";
 import { type BareImport, findBareImports } from "./dynamic_imports.ts";
-import { GLOBAL_OBJECTS, type GlobalUses, TASK_NAMES, THREAD_GLOBALS } from "./executor_global_names.ts";
+import {
+  GLOBAL_OBJECTS,
+  type GlobalUses,
+  TASK_NAMES,
+  THREAD_GLOBALS,
+} from "../common/executor_global_names.ts";
 import {
   COMMAND_LINE,
   placeIn,
@@ -25,15 +30,15 @@ import {
   refuseBound,
   refuseNative,
   shown,
-} from "./function_refusals.ts";
+} from "../common/function_refusals.ts";
 import {
   adviceForCompiled,
   isCompiledImport,
   NAME_KEEPER,
   withoutKeptNames,
   withWrittenImports,
-} from "./injected_identifiers.ts";
-import type { FunctionNode } from "../../analysis/functions/ast_helpers.ts";
+} from "../common/injected_identifiers.ts";
+import type { FunctionNode } from "../../../analysis/functions/ast_helpers.ts";
 
 /** Globals that programs don't shadow. */
 const CONSTANTS: ReadonlySet<string> = new Set(["undefined", "NaN", "Infinity", "globalThis"]);

@@ -4,15 +4,15 @@
  */
 
 import { isModuleNamespaceObject } from "node:util/types";
-import { reassignedIn } from "../../analysis/functions/assignment_targets.ts";
-import { identifierOf, idOf, isCall, nameOf, nodesIn } from "../../analysis/functions/ast_helpers.ts";
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { isRange } from "../../runtime/modules/package_versions.ts";
-import { hasStatics } from "./changed_classes.ts";
+import { reassignedIn } from "../../../analysis/functions/assignment_targets.ts";
+import { identifierOf, idOf, isCall, nameOf, nodesIn } from "../../../analysis/functions/ast_helpers.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { isRange } from "../../../runtime/modules/package_versions.ts";
+import { hasStatics } from "../bodies/changed_classes.ts";
 import { type ExportSearch, findExport, noteErrorClassesOf } from "./exported_functions.ts";
-import { FunctionSourceError, refusal, refuse } from "./function_refusals.ts";
-import { adviceFor } from "./modules/package_versions.ts";
-import { isOwnEntry } from "./program/call_sites.ts";
+import { FunctionSourceError, refusal, refuse } from "../common/function_refusals.ts";
+import { adviceFor } from "../modules/package_versions.ts";
+import { isOwnEntry } from "../program/call_sites.ts";
 import {
   isCode,
   isExternal,
@@ -22,11 +22,11 @@ import {
   type Referent,
   type Site,
   type Variable,
-} from "./program/module_outline.ts";
-import { programFiles } from "./program/program_files.ts";
-import { filesOf, type Hindrance, type Rebuilding, rebuildingOf } from "./rebuild_decisions.ts";
-import { rebuiltBody } from "./rebuilt_bodies.ts";
-import { type AnyFunction, type NamedFunctionBody, textOf } from "./source_body.ts";
+} from "../program/module_outline.ts";
+import { programFiles } from "../program/program_files.ts";
+import { filesOf, type Hindrance, type Rebuilding, rebuildingOf } from "../state/rebuild_decisions.ts";
+import { rebuiltBody } from "../bodies/rebuilt_bodies.ts";
+import { type AnyFunction, type NamedFunctionBody, textOf } from "../bodies/source_body.ts";
 import { isCopyable } from "./uncapturable_values.ts";
 
 /** An outer variable of a function. */

@@ -1,17 +1,17 @@
 /** Serializes what a worker rebuilds from the program's source. */
 
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { PACKAGE } from "../../runtime/modules/package_files.ts";
-import { bodyHash, withFields } from "./body_hash.ts";
-import { refusal } from "./function_refusals.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import { PACKAGE } from "../../../runtime/modules/package_files.ts";
+import { bodyHash, withFields } from "../common/body_hash.ts";
+import { refusal } from "../common/function_refusals.ts";
 import { graphOfImport, moduleBody, uploadedGraph } from "./module_body.ts";
-import { isOwnEntry } from "./program/call_sites.ts";
-import { type External, isExternal } from "./program/module_outline.ts";
-import { homeOf, OWN } from "./state/external_calls.ts";
-import { exportNameOf, type Slices, slicesFor } from "./state/module_slices.ts";
-import { withImports } from "./state/reached_code.ts";
-import type { Recipe, Root } from "./state/state_rule.ts";
+import { isOwnEntry } from "../program/call_sites.ts";
+import { type External, isExternal } from "../program/module_outline.ts";
+import { homeOf, OWN } from "../state/external_calls.ts";
+import { exportNameOf, type Slices, slicesFor } from "../state/module_slices.ts";
+import { withImports } from "../state/reached_code.ts";
+import type { Recipe, Root } from "../state/state_rule.ts";
 import type { NamedFunctionBody } from "./source_body.ts";
 
 /** The bodies of the latest sets of recipes. */

@@ -1,10 +1,10 @@
 /** Serializes a function as a reference to the export of a module. */
 
-import { shortName } from "../../internal/short_names.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import type { FunctionBody } from "../state/stimulus.ts";
-import { bodyHash } from "./body_hash.ts";
-import { type ModuleGraph, readModuleGraph } from "./modules/module_graph.ts";
+import { shortName } from "../../../internal/short_names.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import type { FunctionBody } from "../../state/stimulus.ts";
+import { bodyHash } from "../common/body_hash.ts";
+import { type ModuleGraph, readModuleGraph } from "../modules/module_graph.ts";
 
 /** A serialized export, with the name that prefixes its tasks' keys. */
 export type ModuleBody = FunctionBody & { readonly name: string };

@@ -3,9 +3,9 @@
  * A label is sent with its function's tasks, so it is part of no hash and no key.
  */
 
-import { runtime } from "../../internal/js_runtime_compat.ts";
-import { LABEL_LENGTH_MAX, type Labels } from "../../protocol/messages/types/run_spec.ts";
-import { addCallSite, callingFiles, occurrencesOf, shortCallSite } from "./program/call_sites.ts";
+import { runtime } from "../../../internal/js_runtime_compat.ts";
+import { LABEL_LENGTH_MAX, type Labels } from "../../../protocol/messages/types/run_spec.ts";
+import { addCallSite, callingFiles, occurrencesOf, shortCallSite } from "../program/call_sites.ts";
 
 /** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
 export const NAMELESS = "lambda";
