@@ -9,6 +9,9 @@ Deno.test("CpuProfiler gives evaluated functions their URL also once V8 has inli
       (n) => { let s = 0; for (let i = 0; i < n; i++) s += inner(i); return s; };
     }\\n//# sourceURL=task:sum/0\`);
     const profiler = new CpuProfiler(200);
+    // Long calls keep \`run\` from being inlined here before a busy machine has taken any sample of it.
+    do run(100_000);
+    while (!profiler.take().nodes.some(({ callFrame }) => callFrame.functionName === "inner"));
     const urls = new Set();
     for (let round = 0; round < 4; round++) {
       for (let i = 0; i < 2000; i++) run(300);
