@@ -26,7 +26,7 @@ const IDIOMS: readonly Idiom[] = [
   ["queue", 500, "concurrent queue puts, then gets"],
   ["lock", 100, "callers that wait for one lock"],
   ["cancel", 1000, "separate cancellations"],
-  ["table", 1000, "look-up tasks on a scattered table of 20,000 entries"],
+  ["table", 1000, "lookup tasks on a scattered table of 20,000 entries"],
   ["columns", 200, "partial sums over four scattered columns of 20 MB"],
   ["join", 200, "joins of 1,000 rows with a scattered table of 50,000"],
   ["chunks", 200, "tasks with an argument of 1 MiB"],
