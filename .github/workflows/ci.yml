@@ -38,7 +38,7 @@ jobs:
       matrix:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 45
+    timeout-minutes: 120 # all of "integration", not the gate's sample
     # docs/reference/platforms.md lists what is known to work on each platform.
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
@@ -53,7 +53,7 @@ jobs:
   # The tests must also pass with the real @std modules instead of the stand-ins in vendor/.
   real-std:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 180 # all modules, one at a time
     steps:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2

@@ -7,18 +7,18 @@ on:
     tags: ["v*"]
 
 permissions:
-  contents: write # for the GitHub release
-  id-token: write # JSR authenticates this repository by its OIDC token, so no secret is needed
+  contents: read
 
 jobs:
-  publish:
+  # The tests download and run packages from npm. Every step of a job can ask for its OIDC token, so they are
+  # kept out of the job that may publish.
+  test:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
-    environment: jsr
+    timeout-minutes: 120 # unlike the gate, this runs all of "integration", not a sample
     steps:
       - uses: actions/checkout@v7
         with:
-          persist-credentials: false # the tests run packages from npm, which must not find the token
+          persist-credentials: false
       - uses: actions/setup-node@v7
         with:
           node-version: 26
@@ -34,6 +34,25 @@ jobs:
       - run: deno task test integration
       - run: deno task test seeds
       - run: deno task test runtimes # installs the npm package, and runs it on Node and Bun
+
+  publish:
+    needs: test
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    environment: jsr
+    permissions:
+      contents: write # for the GitHub release
+      id-token: write # JSR authenticates this repository by its OIDC token, so no secret is needed
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: v2.9.10
       # The dry run comes first, because JSR never deletes a version.
       - run: deno task release
       - run: deno task release --publish

@@ -27,7 +27,7 @@ jobs:
   # The only job whose Deno is not pinned. It shows what a release breaks, without failing unrelated changes.
   newest-deno:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
