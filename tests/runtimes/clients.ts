@@ -115,6 +115,7 @@ for (const runtime of runtimes) {
     const [address] = await cluster(stack, false);
     const files = {
       "rates.ts": `const rates = new Map<string, number>([["VAT", 0.5]]);
+        export const label = process.argv[2];
         export const gross = (net: number): number => net * (1 + (rates.get("VAT") ?? 0));`,
       "awaits.ts": `const tag: string = await Promise.resolve("p");
         export function render(text: string): string { return "<" + tag + ">" + text; }`,
@@ -123,7 +124,10 @@ for (const runtime of runtimes) {
         import { render } from "./awaits.ts";
         import { gross } from "./rates.ts";
         const client = await Client.connect("${address}");
-        const futures = [client.submit(gross, 10), client.submit(render, "x")];
+        const limit = Number(process.argv[2] ?? 10);
+        const SIZES = [2, 3];
+        const isLarge = (x: number) => x > limit;
+        const futures = [client.submit(gross, 10), client.submit(render, "x"), client.submit(() => SIZES[1])];
         for (const name of ["rates.ts", "awaits.ts"]) rmSync(name);
         console.log((await client.gather(futures)).join());
         await client.close();`,
@@ -135,7 +139,7 @@ for (const runtime of runtimes) {
       command: [runtime.program, "imports.ts"],
       cwd: runtime.folder,
     });
-    assertEquals(stdout, "15,<p>x\n", stderr);
+    assertEquals(stdout, "15,<p>x,3\n", stderr);
   });
 
   Deno.test(`On ${runtime.name}, starting a scheduler, worker or cluster fails with advice`, async () => {

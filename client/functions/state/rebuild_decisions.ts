@@ -95,7 +95,7 @@ function explain({ reason, name, site, input }: Obstacle): Hindrance {
     case "task changes":
       return says(
         `${needs}, which tasks change (${at}), and each thread would change its own`,
-        "pass the state as an argument and return the new one; a cache must store only what follows from its key",
+        "pass the state as an argument and return the new one, or keep it in an actor's object; a cache must store only what follows from its key",
       );
     case "cache is read":
       return says(
