@@ -99,7 +99,7 @@ if (import.meta.main) {
     task: "bench",
     summary:
       "Without a name, measures all figures of docs/reference/performance.md and README.md, and writes them there.\n" +
-      "That installs the other systems, and takes about 50 minutes on two cores.\n" +
+      "That installs the other systems, and takes over an hour on two cores.\n" +
       "`deno task bench NAME --help` lists the options of a benchmark.",
     subcommands: BENCHMARKS,
     runDefault: measureAll,
