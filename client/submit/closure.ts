@@ -15,7 +15,8 @@ import type { AnyFunction } from "../functions/bodies/source_body.ts";
  * variables in shorthand, so that each has the same name and type in both places. The result can also be
  * called locally, and be a value of another closure.
  *
- * This is needed on Bun, and on Deno without `--allow-sys`; otherwise outer variables are sent automatically.
+ * On Bun, and on Deno without `--allow-sys`, this is needed if workers can't rebuild one of the variables;
+ * `values` must then have all of them. Elsewhere, outer variables are sent automatically.
  * Unlike those, the values given here may be changed by a task, in its own copy.
  *
  * ```ts
