@@ -9,7 +9,7 @@ import { MANUAL_PAGES } from "./docs/manual_pages.ts";
 import { gateModules } from "./common/commit_sample.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./common/package.ts";
 import { toolFlags } from "./common/flags.ts";
-import { pathWithDeno, printLine, run, TIME_LIMIT } from "./common/run.ts";
+import { pathWithDeno, printLine, run, TEST_SILENCE_MINUTES, TIME_LIMIT } from "./common/run.ts";
 import { checkPublish } from "./release/publish.ts";
 import { listNames, runSubcommand, USAGE_ERROR } from "./common/subcommands.ts";
 import {
@@ -146,7 +146,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
       cwd: root,
       env: { NO_COLOR: "1", DENO_JOBS: MODULES, PATH: pathWithDeno() },
       onLine: progressReader(PROGRESS, printLine),
-      limit: 45, // minutes, for a test that never yields; generous, because a busy machine is much slower
+      silenceLimit: TEST_SILENCE_MINUTES,
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;

@@ -20,12 +20,21 @@ export interface RunOptions {
   readonly quiet?: boolean;
   /** Gets each line of the output instead of stdout. */
   readonly onLine?: (line: string) => void;
-  /** Time limit in minutes, after which the process is killed. */
-  readonly limit?: number;
+  /**
+   * Minutes without output after which the process is killed. There is no limit on the total time, which
+   * depends on the machine's load.
+   */
+  readonly silenceLimit?: number;
 }
 
 /** Flags of `deno test` that make a hanging test fail its module, while other modules continue. */
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
+
+/**
+ * The {@linkcode RunOptions.silenceLimit} of a test run, for a test that never yields. It is longer than
+ * {@linkcode TIME_LIMIT} allows one test, because that limit names the test.
+ */
+export const TEST_SILENCE_MINUTES = 15;
 
 /** Search path with which a command that starts `deno` gets the version that runs this program. */
 export function pathWithDeno(): string {
@@ -48,12 +57,22 @@ export async function run(command: readonly [string, ...string[]], options: RunO
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     ...(options.env === undefined ? {} : { env: { ...options.env } }),
   }).spawn();
-  const { onLine = printLine } = options;
+  const { onLine = printLine, silenceLimit } = options;
+  const kill = (): void => {
+    printLine(`"${command.join(" ")}" printed nothing for ${silenceLimit} minutes, and was killed`);
+    child.kill("SIGKILL");
+  };
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const restartTimer = (): void => {
+    clearTimeout(timer);
+    if (silenceLimit !== undefined) timer = setTimeout(kill, silenceLimit * 60_000);
+  };
   const pieces: string[] = [];
   const pass = async (stream: ReadableStream<Uint8Array>): Promise<void> => {
     // Only whole lines are printed, so that a line of a concurrent step never begins inside another one.
     let rest = "";
     for await (const text of stream.pipeThrough(new TextDecoderStream())) {
+      restartTimer();
       pieces.push(text);
       if (options.quiet === true) continue;
       const lines = (rest + text).split("\n");
@@ -62,11 +81,7 @@ export async function run(command: readonly [string, ...string[]], options: RunO
     }
     if (rest !== "") onLine(rest);
   };
-  const kill = (): void => {
-    printLine(`"${command.join(" ")}" did not end within ${options.limit} minutes`);
-    child.kill("SIGKILL");
-  };
-  const timer = options.limit === undefined ? undefined : setTimeout(kill, options.limit * 60_000);
+  restartTimer();
   try {
     const [status] = await Promise.all([child.status, pass(child.stdout), pass(child.stderr)]);
     return { code: status.code, output: pieces.join("") };

@@ -8,7 +8,9 @@ export async function installPackage(name: string): Promise<void> {
   const env = { DEBIAN_FRONTEND: "noninteractive" };
   for (const command of [install, ["apt-get", "update"], install] as const) {
     printLine(`no ${name}; trying ${command.join(" ")}`);
-    const { code } = await run([...command], { quiet: true, env, limit: 5 }).catch(() => ({ code: 1 }));
+    const { code } = await run([...command], { quiet: true, env, silenceLimit: 5 }).catch(() => ({
+      code: 1,
+    }));
     if (code === 0 && command === install) return;
   }
   printLine(`${name} could not be installed`);
@@ -28,10 +30,10 @@ export async function extractProgram(
   const work = await Deno.makeTempDir({ prefix: "dask-package-" });
   try {
     for (const needsUpdate of [false, true]) {
-      if (needsUpdate) await run(["apt-get", "update"], { quiet: true, limit: 5 }).catch(() => {});
+      if (needsUpdate) await run(["apt-get", "update"], { quiet: true, silenceLimit: 5 }).catch(() => {});
       for (const name of packages) {
         const command = ["bash", "-c", script, "extract", work, name, program, folder] as const;
-        if ((await run(command, { quiet: true, limit: 5 })).code === 0) return;
+        if ((await run(command, { quiet: true, silenceLimit: 5 })).code === 0) return;
       }
     }
     printLine(`${program} could not be downloaded`);

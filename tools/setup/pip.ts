@@ -25,6 +25,6 @@ export async function pipProgram(name: string, version: string): Promise<string>
 export async function pipInstall(name: string, version: string, folder: string): Promise<void> {
   const options = ["--upgrade", "--no-deps", "--only-binary=:all:", "--target", folder];
   const command = ["python3", "-m", "pip", "install", ...options, `${name}==${version}`] as const;
-  const { code, output } = await run(command, { quiet: true, limit: 5 });
+  const { code, output } = await run(command, { quiet: true, silenceLimit: 5 });
   if (code !== 0) throw new Error(`pip cannot install ${name} ${version}:\n${output}`);
 }

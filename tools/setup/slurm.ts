@@ -25,9 +25,9 @@ export async function unpackedSlurm(): Promise<string | undefined> {
   const folder = `${parent}/slurm`;
   if (existsSync(folder)) return folder;
   await Deno.mkdir(parent, { recursive: true });
-  const unpack = () => run(["sh", "-ec", UNPACK, folder, ...PACKAGES], { quiet: true, limit: 5 });
+  const unpack = () => run(["sh", "-ec", UNPACK, folder, ...PACKAGES], { quiet: true, silenceLimit: 5 });
   if ((await unpack()).code === 0) return folder;
-  await run(["apt-get", "update"], { quiet: true, limit: 5 }).catch(() => {}); // `unpack` reports the cause
+  await run(["apt-get", "update"], { quiet: true, silenceLimit: 5 }).catch(() => {}); // `unpack` reports the cause
   const { code, output } = await unpack();
   if (code === 0) return folder;
   printLine(`Slurm could not be downloaded:\n${output}`);

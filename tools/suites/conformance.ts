@@ -15,7 +15,7 @@ import { TestCa } from "../../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "../setup/python.ts";
 import { root } from "../common/package.ts";
 import { toolFlags } from "../common/flags.ts";
-import { printLine, run } from "../common/run.ts";
+import { printLine, run, TEST_SILENCE_MINUTES } from "../common/run.ts";
 import { conformancePage } from "./conformance_page.ts";
 import { judge, type Result, type Results, runWithRetries } from "./conformance_results.ts";
 import { gateSample } from "../common/commit_sample.ts";
@@ -150,7 +150,7 @@ async function runLane(
       NO_COLOR: "1",
     },
     quiet: true,
-    limit: 60,
+    silenceLimit: TEST_SILENCE_MINUTES,
   });
   return (await Deno.readTextFile(results)).split("\n").filter(Boolean).map((line) => {
     const [outcome = "", , id = "", reason = ""] = line.split("\t");

@@ -2,7 +2,7 @@
 
 import { gateModules } from "../common/commit_sample.ts";
 import { checkoutFiles, root } from "../common/package.ts";
-import { printLine, run, TIME_LIMIT } from "../common/run.ts";
+import { printLine, run, TEST_SILENCE_MINUTES, TIME_LIMIT } from "../common/run.ts";
 import { closingLine, type Counts, denoCounts, none } from "../common/summary.ts";
 import { type PROGRAM_FOLDERS, programModules } from "./test_suites.ts";
 
@@ -25,8 +25,7 @@ export async function runSuiteModules(
   const { code, output } = await run([...wrapper, ...command], {
     cwd: root,
     env: { ...env, NO_COLOR: "1" },
-    // Minutes, for a test that hangs. A busy machine takes several times as long as an idle one.
-    limit: { interop: 30, table: 90 }[suite as string] ?? 15,
+    silenceLimit: TEST_SILENCE_MINUTES,
   });
   const counts = denoCounts(output) ?? none;
   // A run can fail without a failed test: because of a leak, a module that does not load, or no tests.
