@@ -4,10 +4,13 @@ import { installPackage } from "./debian.ts";
 import { printLine, run } from "../common/run.ts";
 
 /** Environment variable with the path of the browser to use. */
-export const CHROMIUM = "DASK_CHROMIUM";
+const CHROMIUM = "DASK_CHROMIUM";
+
+/** Debian's Chromium without a user interface. The tests take about half the CPU time with it. */
+const PACKAGE = "chromium-headless-shell";
 
 /** The usual paths of the browser on Linux. */
-const PROGRAMS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
+const PROGRAMS = [PACKAGE, "chromium", "chromium-browser", "google-chrome"].map((name) => `/usr/bin/${name}`);
 
 async function find(): Promise<string | undefined> {
   const named = Deno.env.get(CHROMIUM);
@@ -25,7 +28,7 @@ async function find(): Promise<string | undefined> {
 export async function findChromium(): Promise<string | undefined> {
   const found = await find();
   if (found !== undefined) return found;
-  await installPackage("chromium");
+  await installPackage(PACKAGE);
   const installed = await find();
   if (installed === undefined) {
     printLine(`The browser tests need Chromium: install it, or set ${CHROMIUM} to its path`);
