@@ -6,6 +6,7 @@ import { SERIES } from "../support/simulation/seeds.ts";
 import { Parts } from "../support/simulation/setting.ts";
 import { runSimulation, Simulation } from "../support/simulation/simulation.ts";
 import { SimulationFailure } from "../../testing/world/world.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 
 class LostOrders extends Parts {
   override toWorker(message: WorkerCommand): readonly WorkerCommand[] {
@@ -80,7 +81,7 @@ Deno.test("Simulation reports the profile with which it failed", async () => {
   assertEquals(parseProfile(/^Again: .* --profile (\S+)$/m.exec(message)?.[1] ?? ""), profile);
 });
 
-for (const { what, options, tested } of SERIES) {
+for (const { what, options, tested } of gateSample(SERIES, 3)) {
   Deno.test(`Simulation finds nothing wrong ${what}`, async () => {
     for (let seed = 1; seed <= tested; seed++) await runSimulation({ ...options, seed });
   });

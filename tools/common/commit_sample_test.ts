@@ -25,12 +25,15 @@ Deno.test("gateSample takes a sample only if TEST_SAMPLE is a number", async () 
   assertStringIncludes(stderr, 'TEST_SAMPLE must be a whole number, but is "abc"');
 });
 
-Deno.test("gateModules keeps all quick modules, and covers the slow ones in three samples", () => {
-  const [quick, slow] = [["tests/security/a_test.ts", "tests/interop/rights.ts"], [
-    "tests/table/a.ts",
-    "tests/cli/b_test.ts",
-    "tests/bag/c_test.ts",
-  ]];
-  const samples = [0, 4096, 8192].map((seed) => gateModules([...quick, ...slow], seed));
-  assertEquals(samples, [[...quick, slow[0]], [...quick, slow[2]], [...quick, slow[1]]]);
+Deno.test("gateModules keeps all quick modules, and covers the slow ones in six samples", () => {
+  const quick = ["tests/security/a_test.ts", "tests/interop/rights.ts", "tests/docs/guide_test.ts"];
+  const slow = Array.from({ length: 12 }, (_, i) => `tests/${i % 2 === 0 ? "table" : "detached"}/${i}.ts`);
+  const samples = [0, 1, 2, 3, 4, 5].map((i) => gateModules([...quick, ...slow], i * 4096));
+  for (const sample of samples) assertEquals(sample.slice(0, -2), quick);
+  assertEquals(samples.flatMap((sample) => sample.slice(-2)).sort(), slow.sort());
+});
+
+Deno.test("gateModules leaves a suite of few modules one of them", () => {
+  const [a, b] = ["tests/jobs/a.ts", "tests/jobs/b.ts"];
+  assertEquals([0, 1, 2, 3].map((i) => gateModules([a, b], i * 4096)), [[a], [b], [a], [b]]);
 });
