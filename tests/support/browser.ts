@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
-import { findChromium } from "../../tools/setup/chromium.ts";
+import { CHROMIUM } from "../../tools/setup/chromium.ts";
 
 /** A page, and what went wrong on it. */
 export interface OpenPage {
@@ -22,8 +22,7 @@ export class TestBrowser implements AsyncDisposable {
 
   /** Starts it without a window. */
   static async start(): Promise<TestBrowser> {
-    const executablePath = await findChromium();
-    if (executablePath === undefined) throw new Error("Chromium is not installed");
+    const executablePath = Deno.env.get(CHROMIUM) ?? "/usr/bin/chromium";
     const args = ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"];
     return new TestBrowser(await chromium.launch({ executablePath, args }));
   }

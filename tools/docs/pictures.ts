@@ -12,6 +12,7 @@ import { setLogLevel } from "../../runtime/config/logging.ts";
 import { Client, type Future, Scheduler } from "../../mod.ts";
 import { TestBrowser } from "../../tests/support/browser.ts";
 import { SimulatedWorkers } from "./simulated_workers.ts";
+import { findChromium } from "../setup/chromium.ts";
 import { root } from "../common/package.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
@@ -152,6 +153,7 @@ if (import.meta.main) {
     folder: { type: "string", value: "PATH", help: "Where they go [docs/pictures]" },
   });
   setLogLevel("distributed", "error");
+  await findChromium();
   await takePictures({
     workers: wholeNumber("workers", text["workers"] ?? "10", 1, 1000),
     seconds: wholeNumber("seconds", text["seconds"] ?? "58", 1, 1000),

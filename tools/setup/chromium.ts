@@ -4,13 +4,10 @@ import { installPackage } from "./debian.ts";
 import { printLine, run } from "../common/run.ts";
 
 /** Environment variable with the path of the browser to use. */
-const CHROMIUM = "DASK_CHROMIUM";
-
-/** Debian's Chromium without a user interface. The tests take about half the CPU time with it. */
-const PACKAGE = "chromium-headless-shell";
+export const CHROMIUM = "DASK_CHROMIUM";
 
 /** The usual paths of the browser on Linux. */
-const PROGRAMS = [PACKAGE, "chromium", "chromium-browser", "google-chrome"].map((name) => `/usr/bin/${name}`);
+const PROGRAMS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
 async function find(): Promise<string | undefined> {
   const named = Deno.env.get(CHROMIUM);
@@ -28,7 +25,7 @@ async function find(): Promise<string | undefined> {
 export async function findChromium(): Promise<string | undefined> {
   const found = await find();
   if (found !== undefined) return found;
-  await installPackage(PACKAGE);
+  await installPackage("chromium");
   const installed = await find();
   if (installed === undefined) {
     printLine(`The browser tests need Chromium: install it, or set ${CHROMIUM} to its path`);

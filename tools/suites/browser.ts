@@ -5,7 +5,7 @@
  * Run with `deno task test browser`; further arguments are passed to `deno test`.
  */
 
-import { findChromium } from "../setup/chromium.ts";
+import { CHROMIUM, findChromium } from "../setup/chromium.ts";
 import { printLine } from "../common/run.ts";
 import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";
 import { none, skipLine } from "../common/summary.ts";
@@ -13,7 +13,7 @@ import { none, skipLine } from "../common/summary.ts";
 await exitWithCounts(async () => {
   const chromium = await findChromium();
   const args = ["--no-lock", ...Deno.args]; // a test runs a Table, whose DuckDB must stay out of `deno.lock`
-  if (chromium !== undefined) return await runSuiteModules("browser", args);
+  if (chromium !== undefined) return await runSuiteModules("browser", args, { [CHROMIUM]: chromium });
   printLine(skipLine("browser tests", "Chromium is not installed"));
   return { ...none, skipped: 1 };
 });
