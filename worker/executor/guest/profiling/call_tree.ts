@@ -22,7 +22,9 @@ const TEXT_MAX = 300;
 
 /** The frames of the code that calls tasks are left out. Its own time is that of this call. */
 const WORKER = { name: "(worker)", url: "", line: 0, column: 0 };
-const CALLER_FOLDERS = ["worker/", "internal/", "runtime/"].map((folder) => new URL(folder, PACKAGE).href);
+const CALLER_FOLDERS = ["worker/", "protocol/", "internal/", "runtime/"].map((folder) =>
+  new URL(folder, PACKAGE).href
+);
 /** The modules through which a task's loop calls the sampler. */
 const CHECKS = ["guards/cancellation_checks.ts", "task/active_tasks.ts"].map((path) =>
   new URL(`worker/executor/guest/${path}`, PACKAGE).href
