@@ -1,7 +1,7 @@
 /**
  * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds`. First come a few seeds
  * that are derived from the hash of the current commit, then the extra seeds of each series. The gate runs a
- * twentieth of those.
+ * tenth of those.
  */
 
 import { SimulationFailure } from "../../testing/world/world.ts";
@@ -49,7 +49,7 @@ if (import.meta.main) {
   }
   for (const series of all) {
     const { tested, last } = series;
-    const seeds = gateSample(Array.from({ length: last - tested }, (_, i) => tested + 1 + i), 20);
+    const seeds = gateSample(Array.from({ length: last - tested }, (_, i) => tested + 1 + i), 10);
     await check("extra seeds", series, seeds, `${seeds.length} of the seeds ${tested + 1} to ${last}`);
   }
   for (const failure of failures) printLine(failure); // repeated, because CI shows the last lines
