@@ -31,8 +31,8 @@ export interface RunOptions {
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
 
 /**
- * The {@linkcode RunOptions.silenceLimit} of a test run, for a test that never yields. It is longer than
- * {@linkcode TIME_LIMIT} allows one test, because that limit names the test.
+ * The {@linkcode RunOptions.silenceLimit} of a test run, for a test that never yields. Keep it above the
+ * {@linkcode TIME_LIMIT} of one test, so that other hangs fail only their module.
  */
 export const TEST_SILENCE_MINUTES = 15;
 
