@@ -317,9 +317,12 @@ function planOfCopy(
   const options = { entry: capture.entry, given, asClass: "bare" } as const;
   const parent: unknown = Object.getPrototypeOf(fn);
   // These names can't be those of variables.
-  const parts = [["extends", parent === Function.prototype ? undefined : parent], ["static", {
-    ...fn,
-  }]] as const;
+  const parts = [
+    ["extends", parent === Function.prototype ? undefined : parent],
+    ["static", {
+      ...fn,
+    }],
+  ] as const;
   return planWith(fn, outerVariablesOf(fn, draftBody(fn, options)) ?? new Map(), options, capture, [
     ...explicit,
     ...parts,

@@ -123,6 +123,7 @@ export class Cell {
 /** What a runner may do, apart from using the program's objects. */
 export type Deed =
   | "effect" // it changes the world, such as a file
+  | "may have effect" // it uses the result of a call such as `db.insert(…)`, which only an initializer may repeat
   | "varying" // it reads what differs between runs, such as the clock
   | "reads environment"
   | "writes globals"

@@ -4,10 +4,11 @@
  * call decide whether it changes something.
  */
 
+import type { AnyNode } from "acorn";
 import { findCommandLine } from "../../../analysis/functions/command_line.ts";
 import { packageName } from "../../../runtime/modules/package_versions.ts";
 import { isOwnEntry } from "../program/call_sites.ts";
-import { type External, isProgramFile, outlineOf, type Site } from "../program/module_outline.ts";
+import { type External, isProgramFile, outlineOf } from "../program/module_outline.ts";
 import { Cell, deepContentsOf, keep, note, PRIMITIVE, Runner, type Step, Value } from "./abstract_heap.ts";
 import {
   argumentOf,
@@ -19,6 +20,7 @@ import {
   ITERATES,
   unknownData,
 } from "./builtin_calls.ts";
+import { classifyCall, EXECUTES } from "./package_calls.ts";
 
 /** The URL that stands for the global object. */
 export const GLOBAL = "node:globalThis";
@@ -43,16 +45,6 @@ const RANDOM = /uuid|nanoid|ulid|cuid|random|faker|chance|shuffle|\bsample/i;
 /** Names of those that read the clock if they get no argument. */
 const CLOCK = /dayjs|moment|\b(?:now|local|utc|today|startOfToday)$/;
 
-/** Methods that change a package's object, whatever happens to their result. */
-const CHANGES = /^(?:config(?:ure)?|insert\w*|register\w*|seed|set(?:[A-Z]\w*)?|use)$/;
-/** Functions and methods that change a package or its object if their result is dropped. */
-const CONFIGURES =
-  /^(?:add|build|config|connect$|defaults?$|define|disable|enable|extend|fit|init|install|learn|load|locale|mixin|plugin|register|set|train|update|use)/;
-/** Functions and methods that are called for another effect than that. */
-const ACTS =
-  /^(?:assert|expect|(?:each|forEach|times|log|trace|debug|info|warn|error|parse|close|end|destroy|quit|disconnect|release|listen|start|stop)$)|Sync$/;
-/** Methods that each thread must not repeat: they may change the world, or start a series of numbers. */
-const EXECUTES = /^(?:exec|run|query|write|send|emit|publish|seed$)/;
 /** Methods of the platform that fill a typed array among their arguments. */
 const FILLS = /\bread(?:Sync)?$|Fill/;
 /** Methods that add entries to an array, or remove some. */
@@ -92,6 +84,8 @@ export class Externals {
   readonly outside: Value = opaque(new Value("external", this.tasks), { url: OWN, path: ["outside"] });
   /** The calls of a function that a package has made, without arguments and for the result. */
   readonly draws: Map<Value, Step[]> = new Map();
+  /** The calls of packages that may be settings or effects. */
+  readonly unknownCalls: Map<AnyNode, Call> = new Map();
   readonly #named = new Map<string, Value>();
   readonly #made = new Map<Runner, Map<string, Value>>();
   readonly #homes = new Map<string, Value>();
@@ -200,7 +194,9 @@ export class Externals {
 
   #callPackage(callee: Value, name: string, made: Value, call: Call): Value {
     const isMade = callee.runner !== undefined;
-    const use = useOf(call);
+    const { url, path } = callee.base.source as External;
+    const isDefaultExport = !isMade && path.every((one) => one === "default");
+    const { kind, use } = classifyCall({ home: homeOf(url), name, isDefaultExport }, call);
     made.field(" arguments").add(argumentsOf(call));
     this.callAll(deepContentsOf(argumentsOf(call), call), { ...call, runner: call.runner.callbacks }, made);
     if (ITERATES.test(name) || /^(?:times|mapValues)$/.test(name)) {
@@ -209,17 +205,20 @@ export class Externals {
     if (isMade && name === "" && call.cells.length === 0 && use === "used") {
       this.draws.set(callee.base, [...this.draws.get(callee.base) ?? [], call]);
     }
-    const isNamed = CONFIGURES.test(name) && (name !== "default" || isMade);
     const parsesCommandLine = /^parse(?:Async|Sync)?$/.test(name) &&
       (call.cells.length === 0 || findCommandLine(call.node) !== undefined);
     if (parsesCommandLine) call.runner.does("varying", call);
-    const isUnknown = use === "dropped" && !ACTS.test(name);
-    const isNamedChange = use === "used" ? CHANGES.test(name) && call.method !== "" : isNamed || isUnknown;
-    if (isNamedChange || parsesCommandLine) {
+    if (kind === "setting" || kind === "unknown" || parsesCommandLine) {
       note(callee, call, "write", name);
       if (!isMade) argumentOf(call, 0).each((one) => one.type !== "function" && note(one, call, "write"));
     }
-    if (EXECUTES.test(name) || (use !== "used" && !isNamed && !isUnknown)) call.runner.does("effect", call);
+    if (kind === "unknown") this.unknownCalls.set(call.node, call);
+    if (kind === "effect" || kind === "unknown") {
+      call.runner.does(
+        kind === "unknown" && use === "used" && !EXECUTES.test(name) ? "may have effect" : "effect",
+        call,
+      );
+    }
     return made;
   }
 
@@ -257,28 +256,4 @@ function opaque(value: Value, source: External): Value {
   value.source ??= source;
   value.property ??= () => value;
   return value;
-}
-
-/** Tells what happens to the result of a call. In a chain of calls, it is that of the last one. */
-function useOf({ file, node }: Site): "used" | "dropped" | "awaited" {
-  let use: "dropped" | "awaited" = "dropped";
-  let inner = node;
-  for (const outer of file.ancestorsOf(node)) {
-    if (outer.type === "ExpressionStatement") return use;
-    if (outer.type === "AwaitExpression") use = "awaited";
-    else if (outer.type === "UnaryExpression" && outer.operator === "void") return use;
-    else if (outer.type === "ArrowFunctionExpression") {
-      const caller = file.parentOf(outer);
-      return caller !== undefined && /\.forEach$/.test(file.textOf(calleeOf({ node: caller })))
-        ? use
-        : "used";
-    } else {
-      const head = "object" in outer ? outer.object : "callee" in outer ? outer.callee : undefined;
-      const isBranch = (outer.type === "LogicalExpression" && outer.right === inner) ||
-        (outer.type === "ConditionalExpression" && outer.test !== inner);
-      if (head !== inner && !isBranch && !/^(?:Chain|Sequence)Expression$/.test(outer.type)) return "used";
-    }
-    inner = outer;
-  }
-  return "used";
 }

@@ -160,8 +160,8 @@ function withoutUnreadStrings(file: ModuleOutline, parts: FileParts, roots: read
   });
   return unread.reduce(
     (code, { start, end }) =>
-      code.slice(0, start) + code.slice(start, end).replace(/.*/g, (line, at) =>
-        (at === 0 ? "0" : "").padEnd(line.length)) +
+      code.slice(0, start) +
+      code.slice(start, end).replace(/.*/g, (line, at) => (at === 0 ? "0" : "").padEnd(line.length)) +
       code.slice(end),
     file.code,
   );

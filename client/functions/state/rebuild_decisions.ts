@@ -55,7 +55,7 @@ export function filesOf({ reach, wholeFiles }: Recipe): string[] {
 
 const PER_THREAD = "or name the module with remoteModule if each thread should have its own";
 
-function explain({ reason, name, site, input }: Obstacle): Hindrance {
+function explain({ reason, name, site, input, isChange }: Obstacle): Hindrance {
   const at = site === undefined ? "" : `${quote(site)} at ${placeOfOffset(site.file, site.node.start)}`;
   const says = (why: string, whatToDo: string) => ({ why, whatToDo, variable: name, reason });
   const needs = `it needs "${name}"`;
@@ -87,6 +87,14 @@ function explain({ reason, name, site, input }: Obstacle): Hindrance {
       );
     case "command line":
       return says(COMMAND_LINE.why, COMMAND_LINE.whatToDo);
+    case "unknown call":
+      return says(
+        `${needs}, and workers don't repeat the program's call ${at}, which may be a setting or an effect`,
+        "if it is a setting, move it into the function; if it is an effect, such as a write, " +
+          (isChange
+            ? "run it as a task: `await client.submit(async () => { await …; }).result()`"
+            : "keep its result in a variable: `const _done = …`"),
+      );
     case "program changes":
       return says(
         `${needs}, which the program changes (${at})${input ? `, using its own "${input}"` : ""}`,

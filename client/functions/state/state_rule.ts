@@ -26,6 +26,7 @@ import { type Access, PRIMITIVE, type Runner, type Value } from "./abstract_heap
 import { completesFill, findNonCacheWrite, functionAround } from "./cache_writes.ts";
 import { GLOBAL, homeOf, OWN, RESIZES } from "./external_calls.ts";
 import { importersOf, programRoots } from "./importers.ts";
+import { changesDespiteResult } from "./package_calls.ts";
 import { Reach, withImports } from "./reached_code.ts";
 import { ValueFlow } from "./value_flow.ts";
 
@@ -59,6 +60,7 @@ export interface Obstacle {
     | "effect"
     | "varying"
     | "command line"
+    | "unknown call" // the program calls a package, which may be a setting or an effect
     | "program changes"
     | "task changes"
     | "cache is read"
@@ -70,6 +72,8 @@ export interface Obstacle {
   readonly site: Site | undefined;
   /** For a change that workers could repeat but for a variable that it needs: that variable. */
   readonly input?: string;
+  /** For an unknown call: whether it would count as a change even if its result were kept. */
+  readonly isChange?: boolean;
 }
 
 /** The outcome of the rule. */
@@ -222,7 +226,7 @@ class Judgement {
 
   #hasNoEffect(file: ModuleOutline): boolean {
     return file.url !== runtime.mainModule &&
-      file.program.body.every((node) => this.#flow.runnerOf({ file, node }).find("effect") === undefined);
+      file.program.body.every((node) => !mayHaveEffect(this.#flow.runnerOf({ file, node })));
   }
 
   #isFromEnvironment(root: Root): boolean {
@@ -337,13 +341,7 @@ class Judgement {
       if (rest.length === 0) continue;
       const mayBeCache = !isPackage && (isUsedByTasks || rest.every(({ runner }) => this.#isRebuilt(runner)));
       const wrong = mayBeCache ? findNonCacheWrite(value, rest, this.#flow) : rest[0];
-      if (wrong !== undefined) {
-        return {
-          reason: ofTasks.has(wrong.node) ? "task changes" : "program changes",
-          name,
-          site: wrong,
-        };
-      }
+      if (wrong !== undefined) return this.#changeBy(wrong, name, ofTasks.has(wrong.node));
       this.#hasCache = true;
       const writers = new Set(rest.map((write) => functionAround(write) ?? write.node));
       const isSeen = (one: Access) =>
@@ -353,6 +351,14 @@ class Judgement {
       if (read !== undefined) return { reason: "cache is read", name, site: read };
     }
     return undefined;
+  }
+
+  /** Returns the obstacle for a write that workers can't repeat. */
+  #changeBy(site: Access, name: string, isOfTasks: boolean): Obstacle {
+    if (isOfTasks) return { reason: "task changes", name, site };
+    const call = this.#flow.externals.unknownCalls.get(site.node);
+    if (call === undefined) return { reason: "program changes", name, site };
+    return { reason: "unknown call", name, site, isChange: changesDespiteResult(call) };
   }
 
   #isRebuilt({ kind, statement }: Runner): boolean {
@@ -427,8 +433,13 @@ const TOO_LARGE: Obstacle = { reason: "too large", name: "", site: undefined };
 
 const IMPURE = ["effect", "varying"] as const;
 
+/** Whether a worker may repeat a statement that no declaration needs. */
 function isPure(runner: Runner): boolean {
-  return IMPURE.every((deed) => runner.find(deed) === undefined);
+  return !mayHaveEffect(runner) && runner.find("varying") === undefined;
+}
+
+function mayHaveEffect(runner: Runner): boolean {
+  return (runner.find("effect") ?? runner.find("may have effect")) !== undefined;
 }
 
 /** Returns the block or file whose statement has created a value. */

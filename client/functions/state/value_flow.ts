@@ -190,13 +190,15 @@ export class ValueFlow {
         if (value === PRIMITIVE || value.base === outside) return;
         if (value.type === "namespace") got.add(read(value, "", step));
         else if (value.base.call === undefined) note(value, step, "write");
-        else {got.add(
+        else {
+          got.add(
             value.base.call(
               value.base === value ? step : { ...step, runner: step.runner.twin },
               args.rest,
               args,
             ),
-          );}
+          );
+        }
         got.add(contentsOf(value, value.base.all, step.runner)).add(value.base.prototypes);
       });
     });
