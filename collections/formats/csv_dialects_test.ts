@@ -18,10 +18,10 @@ type Case = readonly [
 ];
 
 const CASES: readonly Case[] = [
-  ['a\tb\n1\t"x\n2\ty"\n', SKIP, "quote: false", { quote: false }, [{ a: "1", b: '"x' }, {
-    a: "2",
-    b: 'y"',
-  }]],
+  ['a\tb\n1\t"x\n2\ty"\n', SKIP, "quote: false", { quote: false }, [
+    { a: "1", b: '"x' },
+    { a: "2", b: 'y"' },
+  ]],
   ['a\tb\n1\t"x\n2\ty"\n', {}, "quote: '\"'", { quote: '"' }, [{ a: "1", b: "x\n2\ty" }]],
   ['a,b\n1,"x\\"y\n\\\\"\n', {}, "escape:", { escape: "\\" }, [{ a: "1", b: 'x"y\n\\' }]],
   ["a,b\n1,'x,''y'\n", {}, "3 fields", { quote: "'" }, [{ a: "1", b: "x,'y" }]],
@@ -30,9 +30,10 @@ const CASES: readonly Case[] = [
   ["a,b\n1,2\n3\n", {}, "shortRows", { shortRows: "pad" }, [...AB, { a: "3", b: "" }]],
   ["a,b\n1,2\n\ufeffa,b\n", {}, "repeats the header", SKIP, AB],
   ["B,,\nz,a,b\n0,1,2\n", { columns: { b: "string" } }, "skipLines: 1", { skipLines: 1 }, [{ b: "2" }]],
-  ['a,b\n1,"1,5"\n2,1.250\n', { ...NUMBERS, ...SKIP }, "decimal", { decimal: "," }, [{ b: 1.5 }, {
-    b: 1250,
-  }]],
+  ['a,b\n1,"1,5"\n2,1.250\n', { ...NUMBERS, ...SKIP }, "decimal", { decimal: "," }, [
+    { b: 1.5 },
+    { b: 1250 },
+  ]],
   [`a,b\n${"1,1.250\n".repeat(200)}2,"1,5"\n`, { ...NUMBERS, ...SKIP }, "decimal", { decimal: "," }, [
     ...Array(200).fill({ b: 1250 }),
     { b: 1.5 },
@@ -40,9 +41,10 @@ const CASES: readonly Case[] = [
   ["b\n2/3/2024 1:05 PM\n", { columns: { b: "date" }, ...SKIP }, "dateFormat", { dateFormat: "DD/MM/YYYY" }, [
     { b: new Date("2024-03-02T13:05Z") },
   ]],
-  ["a,b\n1,?\n2,-9\n", { columns: { b: "number?" } }, "not a number", { nulls: ["?", "-9"] }, [{ b: null }, {
-    b: null,
-  }]],
+  ["a,b\n1,?\n2,-9\n", { columns: { b: "number?" } }, "not a number", { nulls: ["?", "-9"] }, [
+    { b: null },
+    { b: null },
+  ]],
 ];
 
 Deno.test("readCsv refuses a doubtful dialect, and reads it with the option that the error names", async () => {
@@ -104,46 +106,99 @@ Deno.test("readCsv skips the record of an invalid byte, and reads Python's name 
   assertEquals((await readRows("csv", path, { encoding: "latin-1" }))[0], { a: "0", b: "x\në" });
 });
 
-Deno.test("readCsv refuses a first line of numbers until header is stated", async () => {
+Deno.test("readCsv asks whether a first line that is like the rows is the header", async (t) => {
   using folder = new Folder();
   const read = (text: string, options?: ReadCsvOptions) =>
     readRows("csv", folder.file("a.csv", text), options);
-  const lines = [
-    "1,2",
-    "7",
-    "0,0",
-    '"1","2"',
-    "-1.5e+03, .5",
-    "1\tNaN\t\tNA\t-inf",
-    "9007199254740993,(3.75)",
-    "\ufeff\n1,2\r",
-  ];
-  for (const line of lines) {
-    for (const text of [line, `${line}\n${line}\n`]) {
-      await assertRejects(() => read(text, SKIP), Error, "only numbers", text);
+  const QUESTION = "this line could be a row or the header";
+
+  await t.step("if it has a number or date in each column of those", async () => {
+    const lines = [
+      "1001,Oslo,19.90,2024-01-15",
+      "1,2",
+      "7",
+      '"1","2"',
+      "-1.5e+03, .5",
+      "1\tNaN\t\tNA\t-inf",
+      "9007199254740993,(3.75)",
+      "Köln;2.000;7",
+      "Oslo,0150",
+      "Ann,+4712345678",
+      "Tea,-$3.50",
+      "Tea;3 €",
+      "Tea,12%",
+      "Oslo,2024-01-15T10:00:00Z",
+      "Oslo,31 Jan 2024",
+      "Oslo,01/02/2024",
+      "Oslo,1/15/24 9:30",
+      "Oslo,13:45",
+    ];
+    for (const line of lines) {
+      for (const count of [1, 3]) {
+        const text = `${line}\n`.repeat(count);
+        await assertRejects(() => read(text, SKIP), Error, `line 1: ${QUESTION}`, text);
+        assertEquals((await read(text, { header: false })).length, count, text);
+      }
     }
-  }
-  await assertRejects(
-    () => read("Title\n1,2\n", { skipLines: 1 }),
-    Error,
-    "line 2: this line has only numbers",
-  );
-  await assertRejects(
-    () => read("# a\n1,2\n", { comment: "#" }),
-    Error,
-    "line 2: this line has only numbers",
-  );
-  await assertRejects(() => read("1,5;2.000,5\n", { delimiter: ";" }), Error, "only numbers");
+    const texts = [
+      "name,2024,2025\nAnn,1,2\n",
+      "1,2\na,b\n",
+      "Köln;1,5;2.000,5\nOslo;2;3\n",
+      "1,Oslo,NULL\n2,Rome,5\n",
+      "1,5\n2,\n3,NA\n4,\n5,6\n",
+      "Alien,1979\n1776,1972\nJaws,1975\n",
+      "Ann,12\nBob,14b\nCy,3\nDi,5\n",
+    ];
+    for (const text of texts) await assertRejects(() => read(text), Error, QUESTION, text);
+    for (const options of [{ skipLines: 1 }, { comment: "#" }]) {
+      await assertRejects(() => read("# a\nx,2\ny,3\n", options), Error, `line 2: ${QUESTION}`);
+    }
+    await assertRejects(
+      () => read("x,15_01_2024\ny,16_01_2024\n", { dateFormat: "DD_MM_YYYY" }),
+      Error,
+      QUESTION,
+    );
+  });
 
-  assertEquals(await read("1,2\n", { header: ["a", "b"] }), AB);
-  assertEquals(await read("2023;2024\n1;2\n", { header: true }), [{ 2023: "1", 2024: "2" }]);
-  assertEquals(await read("Title\nb, a\n2, 1\n", { header: true, ...NUMBERS }), [{ b: 2 }]);
-  // These show that the line has names.
-  assertEquals(await read("2023,2024\n1,2\n", { columns: { 2024: "number" } }), [{ 2024: 2 }]);
-  assertEquals(await read("id,2024\n1,2\n"), [{ id: "1", 2024: "2" }]);
-  assertEquals(await read("NA,inf\n1,2\n"), [{ NA: "1", inf: "2" }]);
+  await t.step("but not if the line shows that it has names", async () => {
+    const texts = [
+      "city,name\nOslo,Ann\n",
+      "id,2024\n1,2\n",
+      "name,2024\nAnn,good\n",
+      "NA,inf\n1,2\n",
+      ",name\n0,Ann\n",
+      ",2024\n0,5\n",
+      "age,0-10,65+,<5\nall,1,2,3\n",
+      "country,2020-01-22\nItaly,3\n",
+    ];
+    for (const text of texts) assertEquals(await read(text), await read(text, { header: true }), text);
+  });
 
-  folder.file("a.csv", "1,2,x\n");
-  folder.file("b.csv", "1,2\n3,4\n");
-  await assertRejects(() => readRows("csv", folder.path), Error, "b.csv, line 1: this line has only numbers");
+  await t.step("nor if an option answers", async () => {
+    assertEquals(await read("1,2\n", { header: ["a", "b"] }), AB);
+    assertEquals(await read('\ufeff\n"a\nb";1\r\nc;2\r\n', { header: false }), [
+      { column0: "a\nb", column1: "1" },
+      { column0: "c", column1: "2" },
+    ]);
+    assertEquals(await read("a,1\nb,2\n", { header: false, columns: { column1: "number" } }), [
+      { column1: 1 },
+      { column1: 2 },
+    ]);
+    assertEquals(await read("2023;2024\n1;2\n", { header: true }), [{ 2023: "1", 2024: "2" }]);
+    assertEquals(await read("Title\nb, a\n2, 1\n", { header: true, ...NUMBERS }), [{ b: 2 }]);
+    assertEquals(await read("2023,2024\n1,2\n", { columns: { 2024: "number" } }), [{ 2024: 2 }]);
+  });
+
+  await t.step("nor in a later file, which must have the names of the first", async () => {
+    folder.file("two/a.csv", "id,2024\n1,2\n");
+    folder.file("two/b.csv", "id,2024\n");
+    assertEquals(await readRows("csv", `${folder.path}/two`), [{ id: "1", 2024: "2" }]);
+    folder.file("two/b.csv", "3,4\n5,6\n");
+    await assertRejects(() => readRows("csv", `${folder.path}/two`), Error, "Each file needs a header");
+  });
+
+  await t.step("also if columns names only those of folders", async () => {
+    const path = folder.file("year=2024/a.csv", "Rome,2\nBern,3\n");
+    await assertRejects(() => readRows("csv", path, { columns: { year: "number" } }), Error, QUESTION);
+  });
 });

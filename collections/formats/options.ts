@@ -94,7 +94,7 @@ const SOURCES: { [F in keyof SourceOptions]: Validators<SourceOptions[F]> } = {
     columns: COLUMNS,
     delimiter: DELIMITER,
     decimal: oneOf(".", ","),
-    header: either(NAMES, { wanted: "true", accepts: (value) => value === true }),
+    header: either(NAMES, BOOLEAN),
     skipLines: whole(0),
     quote: either(CHARACTER, { wanted: "false", accepts: (value) => value === false }),
     escape: CHARACTER,

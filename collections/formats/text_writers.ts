@@ -3,7 +3,7 @@
 import { needsEscape } from "./common/formulas.ts";
 import { timestampText } from "./common/times.ts";
 import { BadRowError, type Batches, type Encoding, Table, toJson, typeName } from "./common/writer.ts";
-import { isOnlyNumbers } from "./csv/csv_values.ts";
+import { hasNumberOrDate } from "./csv/csv_header.ts";
 
 const UTF8 = new TextEncoder();
 /** Includes all usual delimiters, because a spreadsheet may split at another one than the file's. */
@@ -55,7 +55,7 @@ export async function* encodeCsv(batches: Batches, encoding: Encoding): AsyncGen
       return typeof text === "string" ? text : value;
     });
   const headerOf = ({ names }: Table): string => {
-    encoding.needsManifest ||= isOnlyNumbers(names);
+    encoding.needsManifest ||= hasNumberOrDate(names);
     return recordOf(names);
   };
   let table: Table | undefined;

@@ -3,7 +3,7 @@
 import type { Input } from "./inputs.ts";
 
 const OPTIONS =
-  "badRows|comment|dateFormat|decimal|delimiter|encoding|escape|nulls|quote|shortRows|skipLines";
+  "badRows|comment|dateFormat|decimal|delimiter|encoding|escape|header|nulls|quote|shortRows|skipLines";
 
 /** An option of a reader with a value, such as `{ badRows: "skip" }`. */
 const OPTION = new RegExp(

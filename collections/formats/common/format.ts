@@ -112,10 +112,11 @@ export interface ReadCsvOptions<C extends Columns = Columns> extends ReadTextOpt
   /** The decimal separator. Default: the one that each column's first numbers show. */
   readonly decimal?: "." | "," | undefined;
   /**
-   * The names of all columns, for files without a header; or `true` if the files have one. Default: they have
-   * one, but a line of only numbers is refused.
+   * Whether the files have a header. For files without one, pass the names of all columns, or `false` for
+   * `column0`, `column1` and so on. Default: they have one, but a first line is refused if it has numbers and
+   * dates where the rows do.
    */
-  readonly header?: readonly string[] | true | undefined;
+  readonly header?: readonly string[] | boolean | undefined;
   /** Number of lines to ignore at the start of each file. Default: 0. */
   readonly skipLines?: number | undefined;
   /** The character around fields that hold delimiters or line breaks; `false` for none. Default: `"`. */

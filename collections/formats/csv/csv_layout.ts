@@ -4,8 +4,9 @@
  */
 
 import { BadValue, locateColumns, nameSearch, parseType } from "../common/columns.ts";
+import { mayBeRow } from "./csv_header.ts";
 import { CsvSyntax, type Dialect } from "./csv_syntax.ts";
-import { converterOf, hasSeparator, isOnlyNumbers, type NumberForm, numberFormOf } from "./csv_values.ts";
+import { converterOf, hasSeparator, type NumberForm, numberFormOf } from "./csv_values.ts";
 import type { ColumnType } from "../common/format.ts";
 import { unescapeFormula } from "../common/formulas.ts";
 import { BadFileError, type PlanRequest, quoted } from "../common/reader.ts";
@@ -18,9 +19,6 @@ const DELIMITERS = [",", ";", "\t", "|", "\x01"];
 const TITLE_LINES = 50;
 /** Number of records that show the delimiter and the decimal separators. */
 const SAMPLE_RECORDS = 200;
-
-/** In a Table, the name of a first column that has none. It is DuckDB's. */
-const INDEX_NAME = "column0";
 
 /** Ends a message about a quote that may be ordinary text. */
 export const QUOTE_ADVICE =
@@ -56,8 +54,8 @@ interface Head {
   readonly request: PlanRequest;
   readonly newline: "\n" | "\r";
   readonly lines: readonly string[];
-  /** The names that the option `header` gives to a file without one. */
-  readonly header: readonly string[] | undefined;
+  /** Set if the option `header` says that the file has none: the names of its columns, or false. */
+  readonly header: readonly string[] | false | undefined;
 }
 
 /** One way to read the start of a file. */
@@ -112,11 +110,7 @@ function layoutOf(request: PlanRequest, { layout, bytes, isWhole }: Sample): Csv
   }
 
   const reading = chooseReading(head, first, given === undefined ? DELIMITERS : [given]);
-  // Names in `columns` show which line is the header.
-  if (!request.isOwn && (options.header ?? options.columns) === undefined && isOnlyNumbers(reading.names)) {
-    const advice = 'Pass the names of the columns, as in { header: ["a", "b"] }, or else { header: true }.';
-    throw refusal(head, reading.line, `this line has only numbers, so it may be a row. ${advice}`);
-  }
+  refuseRowAsHeader(head, reading);
   let offset = 0;
   for (let line = 0; line < reading.dataLine; line++) offset = raw.indexOf(newline, offset) + 1 || raw.length;
   const columns = columnsOf(head, reading);
@@ -149,6 +143,20 @@ function widthOf({ names, records }: Reading): number {
   const isHeaderLonger = names.length > 1 && names.at(-1) === "" &&
     all(({ length }) => length === names.length - 1);
   return isHeaderLonger ? names.length - 1 : names.length;
+}
+
+/** Refuses a first line that could be a row, unless the options or a manifest show that it is the header. */
+function refuseRowAsHeader(head: Head, { names, records, line }: Reading): void {
+  const { options, isOwn, folderColumns, firstLayout } = head.request;
+  const inFolders = nameSearch(folderColumns);
+  // Where names are known, from the options or the first file, a line without them is refused later.
+  const hasNames = firstLayout !== undefined && options.columns === undefined ||
+    Object.keys(options.columns ?? options.types ?? {}).some((name) => inFolders(name).length === 0);
+  if (isOwn || options.header !== undefined || hasNames || !mayBeRow(names, records, options)) return;
+  const reason = "this line could be a row or the header, because it has numbers or dates as a row would. " +
+    "If it is a row, pass { header: false }, which names the columns column0, column1 and so on, or give " +
+    "header a list of names. If it is the header, pass { header: true }.";
+  throw refusal(head, line, reason);
 }
 
 /** Refuses a header that the lines below it show to be something else. */
@@ -228,7 +236,11 @@ function chooseReading(head: Head, first: number, delimiters: readonly string[])
   }
   const readings = readingsAt(first);
   if (readings.length === 0) {
-    throw refusal(head, first, `the header has a misplaced or unclosed quote.${QUOTE_ADVICE}`);
+    throw refusal(
+      head,
+      first,
+      `the ${header === false ? "row" : "header"} has a misplaced or unclosed quote.${QUOTE_ADVICE}`,
+    );
   }
   return chooseDelimiter(head, readings);
 }
@@ -277,8 +289,10 @@ function readingAt(head: Head, line: number, delimiter: string): Reading | undef
   };
   const syntax = new CsvSyntax(dialect);
   const text = lines.slice(line).join("");
-  const end = header === undefined ? syntax.recordEnd(text, 0) : 0;
-  const names = header ?? (end < 0 ? undefined : syntax.fieldsOf(text.slice(0, end)));
+  const firstEnd = syntax.recordEnd(text, 0);
+  const fields = firstEnd < 0 ? undefined : syntax.fieldsOf(text.slice(0, firstEnd));
+  const names = header === false ? fields?.map((_, index) => defaultName(index)) : header ?? fields;
+  const end = header === undefined ? firstEnd : 0;
   if (names === undefined) return undefined;
   let records: string[][] | undefined;
   return {
@@ -298,6 +312,11 @@ function readingAt(head: Head, line: number, delimiter: string): Reading | undef
       return records;
     },
   };
+}
+
+/** Returns the name of a column that has none, as in DuckDB. */
+function defaultName(index: number): string {
+  return `column${index}`;
 }
 
 function columnsOf(head: Head, reading: Reading): CsvColumn[] {
@@ -331,7 +350,7 @@ function columnsOf(head: Head, reading: Reading): CsvColumn[] {
       const advice = "Each file needs a header with the first file's columns. Pass columns to read fewer.";
       throw refusal(head, line, `${places} ${advice}`);
     }
-    const final = options.isForTable && names[0] === "" ? names.with(0, INDEX_NAME) : names;
+    const final = options.isForTable && names[0] === "" ? names.with(0, defaultName(0)) : names;
     const search = nameSearch(final);
     const declared = new Map(
       Object.entries(options.types ?? {}).map(([name, type]) => {

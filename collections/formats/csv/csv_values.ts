@@ -55,14 +55,6 @@ export function numberFormOf(fields: readonly string[], expectsPoints: boolean):
   return expectsPoints ? { decimal: ".", basis: "assumed" } : {};
 }
 
-/** Whether a record has a number, and besides numbers only missing values, so that it may not be a header. */
-export function isOnlyNumbers(fields: readonly string[]): boolean {
-  const readers = ([".", ","] as const).map((decimal) => converterOf("number?", { decimal }));
-  const isValue = (field: string) =>
-    /^[+-]?\d+$/.test(field.trim()) || readers.some((read) => !(read(field) instanceof BadValue));
-  return fields.some((field) => /\d/.test(field)) && fields.every(isValue);
-}
-
 /** Returns the converter of a column. */
 export function converterOf(type: ColumnType, options: FieldOptions): Converter {
   const declared = parseType(type);

@@ -25,9 +25,10 @@ Deno.test("A Table's errors advise what it has", async (t) => {
     await write("types/2.parquet", "select 2 as x");
     assertMatch(await refusalOf(readParquet(client, path)), /separately, or as a Bag with .*"json"/);
     const columns = { x: "json" } as const;
-    assertEquals(await fromBag(bag.readParquet(client, path, { columns }), columns).toArray(), [{ x: "a" }, {
-      x: 2,
-    }]);
+    assertEquals(await fromBag(bag.readParquet(client, path, { columns }), columns).toArray(), [
+      { x: "a" },
+      { x: 2 },
+    ]);
   });
 
   await t.step("for a folder of Parquet without files", async () => {
@@ -38,10 +39,11 @@ Deno.test("A Table's errors advise what it has", async (t) => {
   });
 
   await t.step("for the value of a folder that does not fit its column", async () => {
-    const cases = [["date '2024-01-01'", "01-02-2024"], ["date '2024-01-01'", "soon"], [
-      "0.5::double",
-      "9007199254740993",
-    ]];
+    const cases = [
+      ["date '2024-01-01'", "01-02-2024"],
+      ["date '2024-01-01'", "soon"],
+      ["0.5::double", "9007199254740993"],
+    ];
     for (const [i, [stored, named]] of cases.entries()) {
       await write(`folders${i}/a.parquet`, `select 1 as n, ${stored} as v`);
       await write(`folders${i}/v=${named}/a.parquet`, "select 2 as n");
@@ -97,15 +99,16 @@ Deno.test("A Table's errors advise what it has", async (t) => {
     }
   });
 
-  await t.step("for a CSV file that begins with numbers", async () => {
-    const path = folder.file("numbers.csv", "1,2.5\n3,4\n");
-    assertMatch(await refusalOf(readCsv(client, path)), /line 1: .*only numbers.*header: true/);
-    for (
-      const [header, inSql] of [[true, "header = true"], [
-        ["a", "b"],
-        "header = false, names = ['a', 'b']",
-      ]] as const
-    ) {
+  await t.step("for a CSV file whose first line could be a row", async () => {
+    const path = folder.file("numbers.csv", "Oslo,1,2.5\nRome,3,4\n");
+    assertMatch(await refusalOf(readCsv(client, path)), /line 1: .*header: false.*header: true/);
+    assertEquals(await readCsv(client, path, { types: { Oslo: "string" } }).count(), 1);
+    const answers = [
+      [true, "header = true"],
+      [false, "header = false"],
+      [["a", "b", "c"], "header = false, names = ['a', 'b', 'c']"],
+    ] as const;
+    for (const [header, inSql] of answers) {
       assertEquals(
         await readCsv(client, path, { header }).toArray(),
         await reference.rows(`from read_csv('${path}', ${inSql})`),

@@ -31,14 +31,18 @@ Deno.test("dask sql without an address starts a cluster, and reads each format b
   const ran = await runToEnd({
     cwd: folder.path,
     env: { TMPDIR: folder.path }, // a worker logs the scratch folders of others that it removes
-    command: roleCommand("dask.ts", [
-      "sql",
-      `-- by city\nselect "City Name", sum(net) as "2024", opened from orders join shops using (shop)
+    command: roleCommand(
+      "dask.ts",
+      [
+        "sql",
+        `-- by city\nselect "City Name", sum(net) as "2024", opened from orders join shops using (shop)
       join prices using (id) group by all order by 2 desc;`,
-      ...["--table", "orders=orders/year=2024", "--table", "shops.csv.gz"],
-      ...["--table", "prices=a.jsonl", "--table", "prices=b*.jsonl"],
-      ...["--types", "prices=net DECIMAL(9, 2)"],
-    ], ["--no-lock", "--allow-write", "--allow-ffi"]),
+        ...["--table", "orders=orders/year=2024", "--table", "shops.csv.gz"],
+        ...["--table", "prices=a.jsonl", "--table", "prices=b*.jsonl"],
+        ...["--types", "prices=net DECIMAL(9, 2)"],
+      ],
+      ["--no-lock", "--allow-write", "--allow-ffi"],
+    ),
   });
   const lines = [
     "City Name     2024  opened",
@@ -193,12 +197,15 @@ Deno.test("dask sql on a given cluster", async (t) => {
     folder.file("bad/a.csv", "id\n1\n2,3\n");
     const phones = folder.file("phones.csv", "Mobile no\n912 345 678\n");
     const stray = folder.file("stray.csv", "id,net\n1,9\n2,100\n3,#DIV/0!\n");
-    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank, phones, stray })
+    const bare = folder.file("bare.csv", "Oslo,1\nRome,2\n");
+    const inputs = Object.entries({ x: good, "Y 1": `${folder.path}/bad/*.csv`, blank, phones, stray, bare })
       .map(([name, path]) => ({ name, paths: [path], format: "csv" as const, options: {} }));
     const cases: [statement: string, advice: string, output?: string][] = [
       ['from x, "Y 1"', ", pass --option 'Y 1.badRows=skip'."],
       ["from phones", `as text with --types 'phones="Mobile no" string'.`],
       ["from stray", `pass --option 'stray.nulls=["#DIV/0!"]'.`],
+      ["from bare", "If it is a row, pass --option bare.header=false,"],
+      ["from bare", "If it is the header, pass --option bare.header=true."],
       ["from blank", "Pass --columns"],
       ["describe x", "For the types of a table, select typeof(columns(*)) from it"],
       ["create table t as from x", "To store its rows, add --output PATH"],
