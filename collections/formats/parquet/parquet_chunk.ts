@@ -6,6 +6,7 @@ import { bytesText } from "../../../internal/units.ts";
 import { displayUrl } from "../../../storage/storage.ts";
 import type { ParquetBytes, Range } from "./parquet_bytes.ts";
 import { isDivisible, LargePage } from "./parquet_large_page.ts";
+import { withoutStrays } from "./parquet_levels.ts";
 import {
   decodingBytes,
   decompressingBytes,
@@ -21,8 +22,8 @@ import { IncompleteError } from "./thrift.ts";
 
 /** What the schema says about a leaf of a column. */
 export interface Leaf {
-  /** The number of lists that its values are in. */
-  readonly depth: number;
+  /** For each list that its values are in, from the outermost: the definition level of an item. */
+  readonly listLevels: readonly number[];
   /** The definition level of a value that is not null. */
   readonly definedLevel: number;
   /** Bytes per value, if its type is `FIXED_LEN_BYTE_ARRAY`. */
@@ -36,6 +37,8 @@ export interface Chunk extends Range, Leaf {
   readonly metadata: ColumnChunk & { readonly meta_data: ColumnMetaData };
   /** The number of rows of its group. */
   readonly rows: number;
+  /** Whether DuckDB has written it, and its values are in a list; see `parquet_levels.ts`. */
+  readonly mayHaveStrays: boolean;
 }
 
 /** The offset of a page in the file, and the number of the group's rows that begin before it. */
@@ -108,7 +111,8 @@ export class ChunkReader {
       if (header.size >= (largest?.size ?? 0)) largest = header;
       needed += nbytes;
     };
-    const addWhole = ({ header, bytes }: Page) => void (count(header), pages.push(bytes));
+    const addWhole = (page: Page) =>
+      void (count(page.header), pages.push(...withoutStrays(page, this.chunk)));
     let first: number | undefined;
     let dictionary: Page | undefined;
     await this.#advance(start, end, (page) => {
@@ -161,7 +165,7 @@ export class ChunkReader {
 
   /** Passes each page of some rows to `use`, and lets go of it before the next one is fetched. */
   async #advance(start: number, end: number, use: (page: DataPage) => void): Promise<void> {
-    const { depth, rows } = this.chunk;
+    const { listLevels: { length: depth }, rows } = this.chunk;
     const isWhole = end - start === rows; // then no page is left out, and counting would only take time
     const offer = (page: DataPage) => {
       const after = page.place[1] + page.rows;
@@ -182,7 +186,7 @@ export class ChunkReader {
   }
 
   async #passPage(isWhole: boolean, offer: (page: DataPage) => void): Promise<void> {
-    const { depth, metadata: { meta_data: { codec } } } = this.chunk;
+    const { listLevels: { length: depth }, metadata: { meta_data: { codec } } } = this.chunk;
     const place = [this.#offset, this.#row] as const;
     const page = await this.#nextPage();
     const { header, bytes } = page;

@@ -77,6 +77,7 @@ export class ParquetFile {
     this.#bytes = bytes;
     this.metadata = metadata;
     this.#first = first;
+    if (isByDuckDb(metadata)) renameArrayGroups(metadata);
     this.schemaHash = createHash("sha256").update(JSON.stringify(metadata.schema)).digest("base64");
     const schema = parquetSchema(metadata);
     this.#columns = new Map(schema.children.map((node) => [node.element.name, node]));
@@ -195,7 +196,8 @@ export class ParquetFile {
         const start = Number(meta_data.dictionary_page_offset || meta_data.data_page_offset);
         const end = start + Number(meta_data.total_compressed_size);
         const leaf = leafOf(this.#node(column), path);
-        return { column, start, end, ...leaf, rows, metadata: { ...metadata, meta_data } };
+        const mayHaveStrays = isByDuckDb(this.metadata) && leaf.listLevels.length > 0;
+        return { column, start, end, ...leaf, rows, mayHaveStrays, metadata: { ...metadata, meta_data } };
       });
       yield { first, rows, chunks, size: decodedSize(group, (column) => wanted.has(column)) };
     }
@@ -257,14 +259,39 @@ function stepFor(group: Group, count: number, size: number): number {
   return Math.ceil(count / (Math.ceil(group.size * count / group.rows / size) || 1));
 }
 
+function isByDuckDb({ created_by: writer = "" }: FileMetaData): boolean {
+  return writer.startsWith("DuckDB");
+}
+
+/**
+ * Older releases of DuckDB name the repeated group of a fixed-size array `array`. By Parquet's rules, that
+ * group would be the item, and each value would be read as `{ element: value }`.
+ */
+function renameArrayGroups(metadata: FileMetaData): void {
+  const groups = new Set(
+    metadata.schema.filter(({ name, repetition_type }) => name === "array" && repetition_type === "REPEATED"),
+  );
+  if (groups.size === 0) return;
+  const root = parquetSchema(metadata);
+  for (const { meta_data: chunk } of metadata.row_groups.flatMap(({ columns }) => columns)) {
+    let node: SchemaTree | undefined = root;
+    chunk?.path_in_schema.forEach((name, i, path) => {
+      node = node?.children.find(({ element }) => element.name === name);
+      if (node !== undefined && groups.has(node.element)) path[i] = "list";
+    });
+  }
+  for (const group of groups) group.name = "list";
+}
+
 /** Describes the leaf at the end of a path from a node. */
 function leafOf(node: SchemaTree | undefined, [name, ...rest]: readonly string[]): Leaf {
-  if (node === undefined) return { depth: 0, definedLevel: 0, typeLength: 0 };
+  if (node === undefined) return { listLevels: [], definedLevel: 0, typeLength: 0 };
   const { repetition_type: repetition, type_length } = node.element;
   const below = leafOf(node.children.find(({ element }) => element.name === name), rest);
+  const own = Number(repetition !== "REQUIRED");
   return {
-    depth: below.depth + Number(repetition === "REPEATED"),
-    definedLevel: below.definedLevel + Number(repetition !== "REQUIRED"),
+    listLevels: [...repetition === "REPEATED" ? [0] : [], ...below.listLevels].map((level) => level + own),
+    definedLevel: below.definedLevel + own,
     typeLength: below.typeLength || (type_length ?? 0),
   };
 }

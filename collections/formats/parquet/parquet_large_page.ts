@@ -4,11 +4,11 @@
  */
 
 import type { ParquetType } from "hyparquet";
-import { sum } from "../../../internal/sum.ts";
 import type { Chunk } from "./parquet_chunk.ts";
-import { decompressed, Encoding, type Page, type PageHeader, pageHeaderOf } from "./parquet_pages.ts";
+import { bodyOf, Levels, type MadePage } from "./parquet_levels.ts";
+import { Encoding, type Page, type PageHeader } from "./parquet_pages.ts";
 import { RunReader, RunWriter } from "./parquet_runs.ts";
-import { dataPageHeaderOf, varint } from "./thrift.ts";
+import { varint } from "./thrift.ts";
 
 const VALUE_SIZES: Partial<Record<ParquetType, number>> = {
   INT32: 4,
@@ -33,62 +33,21 @@ export function isDivisible({ rows, encoding, usesDictionary }: PageHeader): boo
 
 /** One pass over a data page. It holds the page decompressed, but not decoded. */
 export class LargePage {
-  readonly #repetitions: RunReader;
-  readonly #definitions: RunReader;
+  readonly #levels: Levels;
   readonly #values: Values;
-  readonly #definedLevel: number;
-  /** The number of values that are left, including nulls, and of the rows that have begun. */
-  #left: number;
-  #begun = 0;
 
-  constructor({ header, bytes }: Page, chunk: Chunk) {
-    let rest = decompressed(bytes.subarray(header.length), header.size, chunk.metadata.meta_data.codec);
-    if (rest.length !== header.size) throw new Error("a page has the wrong size");
-    const levels = (highest: number) => {
-      const reader = RunReader.ofLevels(rest, highest);
-      rest = rest.subarray(reader.end);
-      return reader;
-    };
-    this.#repetitions = levels(chunk.depth);
-    this.#definitions = levels(chunk.definedLevel);
-    this.#values = valuesOf(rest, header, chunk);
-    this.#definedLevel = chunk.definedLevel;
-    this.#left = header.values;
+  constructor(page: Page, chunk: Chunk) {
+    this.#levels = new Levels(bodyOf(page, chunk), page.header, chunk);
+    this.#values = valuesOf(this.#levels.values, page.header, chunk);
   }
 
   /**
-   * Returns an uncompressed page with the rows from `start` up to `end`, unless it would be empty.
+   * Returns a page with the rows from `start` up to `end`, unless it would be empty.
    * Row 0 is the first that begins in this page, so values before it belong to row -1.
    */
-  take(start: number, end: number): { header: PageHeader; pieces: Uint8Array[] } | undefined {
-    this.#values.skip(this.#pass(start).defined);
-    const levels = [new RunWriter(this.#repetitions.width), new RunWriter(this.#definitions.width)] as const;
-    const { values, defined, rows } = this.#pass(end, ...levels);
-    if (values === 0) return undefined;
-    const [repetitions, definitions] = [levels[0].finish(), levels[1].finish()];
-    const body = [repetitions, definitions, ...this.#values.take(defined)];
-    const header = dataPageHeaderOf(
-      sum(body, ({ length }) => length),
-      [values, values - defined, rows, this.#values.encoding, definitions.length, repetitions.length],
-    );
-    return { header: pageHeaderOf(header), pieces: [header, ...body] };
-  }
-
-  /** Reads the levels up to the start of a row, and counts what they describe. */
-  #pass(row: number, repetitions?: RunWriter, definitions?: RunWriter) {
-    const [left, begun] = [this.#left, this.#begun];
-    let defined = 0;
-    for (; this.#left > 0; this.#left--) { // hot: per value
-      const begins = this.#repetitions.peek() === 0 ? 1 : 0;
-      if (this.#begun + begins > row) break;
-      this.#begun += begins;
-      const repetition = this.#repetitions.next();
-      const definition = this.#definitions.next();
-      repetitions?.add(repetition);
-      definitions?.add(definition);
-      if (definition === this.#definedLevel) defined++;
-    }
-    return { values: left - this.#left, defined, rows: this.#begun - begun };
+  take(start: number, end: number): MadePage | undefined {
+    this.#values.skip(this.#levels.skip(start).defined);
+    return this.#levels.take(end, this.#values.encoding, this.#values.take);
   }
 }
 

@@ -65,6 +65,16 @@ export class RunReader {
     return value;
   }
 
+  /** Whether one of the next `count` integers is below `limit`. It passes them, or some of them. */
+  hasBelow(limit: number, count: number): boolean {
+    while (count > 0) { // hot: per run, or per packed value
+      if (this.next() < limit) return true;
+      count--;
+      if (this.#bit < 0) [count, this.#left] = [count - this.#left, 0];
+    }
+    return false;
+  }
+
   #beginPacked(groups: number): void {
     [this.#left, this.#bit] = [8 * groups, 8 * this.#heads.offset];
     this.#heads.offset += groups * this.width;

@@ -162,16 +162,21 @@ async function* byFolder(
 
 /** Writes some columns of a query as a temporary Parquet file. */
 async function encodeParquet(session: Session, query: string, columns: Schema): Promise<Encoded> {
-  // DuckDB would write these as doubles. A sum of integers is one.
-  const items = columns.map(({ name, type }) =>
-    named(`${identifier(name)}::${replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)")}`, name)
-  );
+  const items = columns.map(({ name, type }) => named(`${identifier(name)}::${writtenType(type)}`, name));
   const path = session.newPath();
   // Bloom filters would take a quarter of the time.
   const [[rows] = []] = await session.rows(
     `copy (${select(items)} from (${query})) to ${literal(path)} (format parquet, write_bloom_filter false)`,
   );
   return { path, rows: Number(rows) };
+}
+
+/**
+ * Returns a type that DuckDB writes correctly. It would write integers of 128 bits, such as a sum, as doubles,
+ * and a null array of fixed size with invalid levels. Parquet has only lists anyway.
+ */
+function writtenType(type: string): string {
+  return replaceInType(replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)"), /\[\d+\]/g, "[]");
 }
 
 /**
