@@ -84,16 +84,8 @@ export class S3 implements Backend, RangeServer {
   async stat(url: string): Promise<FileInfo | undefined> {
     const { key } = parse(url);
     if (key === "" || key.endsWith("/")) return undefined;
-    const reply = await retrying(url, async () => {
-      const reply = await this.#send("HEAD", url, {});
-      if (reply.status === 200 || reply.status === 404) return reply;
-      const refusal = await this.refusal(reply, url);
-      // The reply to HEAD has no body, so only another request can tell whether the credentials have expired.
-      if (this.#isTemporary) await this.#call("GET", url, { headers: { range: "bytes=0-0" } });
-      throw refusal;
-    });
-    await reply.discard();
-    if (reply.status === 404) return undefined;
+    const reply = await this.#head(url);
+    if (reply === undefined) return undefined;
     // Google Cloud Storage sends no length for an object that it decompresses.
     return { url, size: Number(reply.headers.get("content-length") ?? Infinity), version: etagOf(reply) };
   }
@@ -179,6 +171,24 @@ export class S3 implements Backend, RangeServer {
     await this.#call("DELETE", url, {});
   }
 
+  /** Deletes the current version until there is none. Unlike a list of versions, that needs no further right. */
+  async erase(url: string): Promise<void> {
+    try {
+      for (let deleted;;) {
+        const reply = await this.#head(url);
+        if (reply === undefined) return;
+        const versionId = reply.headers.get("x-amz-version-id");
+        if (versionId === null || versionId === deleted) break;
+        await this.#call("DELETE", url, { query: { versionId } });
+        deleted = versionId;
+      }
+    } catch (error) {
+      // The credentials or Object Lock may forbid it. A delete marker then hides the versions.
+      if (!isRefusal(error)) throw error;
+    }
+    await this.remove(url);
+  }
+
   async move(from: string, to: string): Promise<boolean> {
     const { bucket, key } = parse(from);
     const headers = { "x-amz-copy-source": `/${bucket}/${key.split("/").map(encode).join("/")}` };
@@ -186,10 +196,10 @@ export class S3 implements Backend, RangeServer {
       if (!(await this.#call("PUT", to, { headers })).text.includes("<CopyObjectResult")) return false;
     } catch (error) {
       // S3 copies at most 5 GiB in one request, and some stores don't copy at all.
-      if (error instanceof StorageError && error.status !== undefined) return false;
+      if (isRefusal(error)) return false;
       throw error;
     }
-    await this.remove(from);
+    await this.erase(from);
     return true;
   }
 
@@ -235,6 +245,20 @@ export class S3 implements Backend, RangeServer {
       `Cannot write ${url}: an object in S3 can have at most ${Math.floor(this.#bytesMax / 2 ** 30)} GiB ` +
         "with this writer. Write a folder instead of a single file, or use more partitions.",
     );
+  }
+
+  /** Returns the headers of an object, or `undefined` if there is no such object. */
+  async #head(url: string): Promise<Reply | undefined> {
+    const reply = await retrying(url, async () => {
+      const reply = await this.#send("HEAD", url, {});
+      if (reply.status === 200 || reply.status === 404) return reply;
+      const refusal = await this.refusal(reply, url);
+      // The reply to HEAD has no body, so only another request can tell whether the credentials have expired.
+      if (this.#isTemporary) await this.#call("GET", url, { headers: { range: "bytes=0-0" } });
+      throw refusal;
+    });
+    await reply.discard();
+    return reply.status === 404 ? undefined : reply;
   }
 
   /** Yields each page of a listing. */
@@ -323,6 +347,10 @@ export class S3 implements Backend, RangeServer {
     all.set("accept-encoding", "identity");
     return await send(target, { method, headers: all, body: body ?? null, redirect: "manual" });
   }
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof StorageError && error.status !== undefined;
 }
 
 function parse(url: string): { bucket: string; key: string } {

@@ -108,9 +108,15 @@ export class Storage {
     await (await this.#backend(url)).write(absoluteUrl(url), chunks, options);
   }
 
-  /** Deletes a file, if it exists. */
+  /** Deletes a file, if it exists. A bucket with versioning keeps it as an old version. */
   async remove(url: string): Promise<void> {
     await (await this.#backend(url)).remove(absoluteUrl(url));
+  }
+
+  /** Deletes a temporary file, if it exists, and also its versions where the store permits that. */
+  async erase(url: string): Promise<void> {
+    const backend = await this.#backend(url);
+    await (backend.erase ?? backend.remove).call(backend, absoluteUrl(url));
   }
 
   /** Returns the names in a folder, also hidden ones. A missing folder is empty. */
@@ -119,7 +125,8 @@ export class Storage {
   }
 
   /**
-   * Moves a file within one kind of storage, and creates its folders. It replaces `to` atomically.
+   * Moves a file within one kind of storage, and creates its folders. It replaces `to` atomically, and
+   * erases `from`.
    *
    * @throws {Error} If `from` does not exist.
    */
@@ -128,7 +135,7 @@ export class Storage {
     const file = await this.stat(from);
     if (file === undefined) throw new FileChangedError(from);
     await this.write(to, this.read(file));
-    await this.remove(from);
+    await this.erase(from);
   }
 
   /** Deletes a folder if it is empty. */

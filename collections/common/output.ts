@@ -53,8 +53,7 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
     }
     if (job.failedRows.ids.size > 0 && parts.every(({ rows }) => rows === 0)) throw allFailed(job, sink);
     checkNames(sink, parts);
-    await unifyTypes(job, destination, parts);
-    const files = filesOf(destination, parts);
+    const files = await withCommonTypes(job, destination, filesOf(destination, parts));
     await job.storage.finish();
     await job.runToEnd(
       commonTask("commitOutput", { name: "replaceOutput", ...group })({
@@ -77,8 +76,8 @@ export async function writeOutput(job: Job, given: Sink, writer: PartWriter): Pr
 }
 
 /** Leaves out the columns, which tasks don't need. */
-function stagedOf({ path, run }: PartFile): StagedFile {
-  return { path, run };
+function stagedOf({ path, run, digest }: PartFile): StagedFile {
+  return { path, run, digest };
 }
 
 function filesOf({ isAdding }: Destination, parts: readonly Part[]): PartFile[] {
@@ -107,15 +106,16 @@ function checkNames({ path }: Sink, parts: readonly Part[]): void {
   );
 }
 
-/** Has the Parquet files written again whose inferred columns differ from those of all files. */
-async function unifyTypes(job: Job, destination: Destination, parts: readonly Part[]): Promise<void> {
-  const files = parts.flatMap((part) => part.files);
+/** Replaces the Parquet files whose inferred columns differ from those of all files by copies with those. */
+async function withCommonTypes(job: Job, destination: Destination, files: PartFile[]): Promise<PartFile[]> {
   const common = commonColumns(files.map(({ columns = [] }) => columns));
   const others = files.filter(({ columns }) => columns !== undefined && !isSameSchema(columns, common));
-  if (others.length === 0) return;
+  if (others.length === 0) return files;
   const shared = { destination, columns: common };
   const retype = commonTask("retypeOutput", { name: "unifyTypes", shared, options: IMPURE });
-  await job.run(others.map((file) => retype(stagedOf(file))));
+  const copies = await job.run(others.map((file) => retype(stagedOf(file))));
+  const byPath = new Map(copies.map((copy) => [copy.path, copy]));
+  return files.map((file) => byPath.get(file.path) ?? file);
 }
 
 function reportEscapes({ path, options }: Sink, count: number): void {

@@ -18,7 +18,7 @@ import {
 } from "./earlier_output.ts";
 import { commonFolderTypes, type Manifest, splitUrl, writeManifest } from "./manifest.ts";
 import { Staging } from "./staging.ts";
-import { lostPart, stagedUrl } from "./write.ts";
+import { hasBytesOf, lostPart, stagedUrl } from "./write.ts";
 
 const NOT_OWNER = "another job has begun to write there, or the workers don't share it";
 
@@ -67,7 +67,12 @@ export async function commitOutput(
   const staging = new Staging(storage, destination);
   let earlier = await findEarlierOutput(storage, sink);
   const hasBegun = earlier.manifest?.job === job;
-  if (hasBegun && earlier.manifest?.isComplete) return await staging.end();
+  // One file is replaced atomically, so it needs no manifest for that.
+  const isListed = !sink.options.singleFile || needsManifest === true;
+  const isDone = isListed
+    ? hasBegun && earlier.manifest?.isComplete
+    : earlier.manifest === undefined && await isInPlace(storage, staging, files[0] as StagedFile);
+  if (isDone) return await staging.end();
   const checkNotStopped = async () => {
     if (!await staging.isCommitting(job)) throw refusal(sink, NOT_OWNER);
   };
@@ -89,8 +94,6 @@ export async function commitOutput(
   await checkNotStopped();
 
   const [folder, url] = [sink.options.singleFile ? splitUrl(sink.path)[0] : sink.path, manifestUrl(sink)];
-  // One file is replaced atomically, so it needs no manifest for that.
-  const isListed = !sink.options.singleFile || needsManifest === true;
   if (!hasBegun && (isListed || earlier.manifest !== undefined)) {
     const parts = [...new Set([...kept, ...replaced, ...written])];
     const like = written[0] === undefined ? url : joinUrl(folder, written[0]);
@@ -120,6 +123,16 @@ export async function commitOutput(
 /** Deletes what a job has staged. */
 export function discardOutput(destination: Destination): Promise<void> {
   return new Staging(new Storage(destination.sink.options), destination).end();
+}
+
+/**
+ * Whether an earlier attempt has moved a single file. No manifest says so, and the staging folder may be gone,
+ * so the file's bytes must. They are read only if the job could not move the file now.
+ */
+async function isInPlace(storage: Storage, staging: Staging, file: StagedFile): Promise<boolean> {
+  const { destination } = staging;
+  const canMove = await staging.isOwner() && await storage.stat(stagedUrl(destination, file)) !== undefined;
+  return !canMove && await hasBytesOf(storage, destination.sink.path, file);
 }
 
 /** Returns what a manifest says about the parts that stay. */

@@ -34,7 +34,7 @@ export class Staging {
     const { job, owner } = this.destination;
     // Listed first, so that a slow call does not delete the files of a later job.
     const { files, folders } = await this.#storage.entries(this.#root);
-    await mapConcurrently(files, (name) => this.#storage.remove(joinUrl(this.#root, name)));
+    await mapConcurrently(files, (name) => this.#storage.erase(joinUrl(this.#root, name)));
     await this.#storage.write(owner, [new TextEncoder().encode(job)]);
     await mapConcurrently(
       folders,
@@ -71,14 +71,14 @@ export class Staging {
   /** Deletes the files of a job, which stops its commit. */
   async remove(job: string): Promise<void> {
     // First, because a job with the mark takes a missing file for one that it has moved.
-    await this.#storage.remove(this.#markOf(job));
+    await this.#storage.erase(this.#markOf(job));
     await this.#removeTree(joinUrl(this.#root, job));
   }
 
   /** Deletes all that this job has put here. */
   async end(): Promise<void> {
     await this.remove(this.destination.job);
-    if (await this.isOwner()) await this.#storage.remove(this.destination.owner);
+    if (await this.isOwner()) await this.#storage.erase(this.destination.owner);
     await this.#storage.removeFolder(this.#root);
   }
 
@@ -88,7 +88,7 @@ export class Staging {
 
   async #removeTree(folder: string): Promise<void> {
     const { files, folders } = await this.#storage.entries(folder);
-    await mapConcurrently(files, (name) => this.#storage.remove(joinUrl(folder, name)));
+    await mapConcurrently(files, (name) => this.#storage.erase(joinUrl(folder, name)));
     await mapConcurrently(folders, (name) => this.#removeTree(joinUrl(folder, name)));
     await this.#storage.removeFolder(folder);
   }

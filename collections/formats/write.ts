@@ -3,6 +3,7 @@
  * all partitions the content of a folder.
  */
 
+import { createHash } from "node:crypto";
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Chunks, WriteOptions } from "../../storage/backend.ts";
 import { displayUrl, joinUrl, Storage } from "../../storage/storage.ts";
@@ -17,6 +18,7 @@ import type {
   StagedFile,
 } from "./common/format.ts";
 import { folderOf } from "./hive.ts";
+import { splitUrl } from "./manifest.ts";
 import { declaredFields } from "./common/parquet_columns.ts";
 import type { InferredColumns } from "./common/parquet_parts.ts";
 import { asObject, BadRowError, type Batches, type Encoder, type Encoding, sizeOf } from "./common/writer.ts";
@@ -27,6 +29,7 @@ const ENCODERS: Record<Sink["format"], () => Promise<Encoder>> = {
   csv: async () => (await import("./text_writers.ts")).encodeCsv,
   parquet: async () => (await import("./parquet/parquet_writer.ts")).encodeParquet,
 };
+const DIGEST = "sha256";
 const SUFFIXES = { gzip: ".gz", zstd: ".zst" };
 /**
  * With `partitionBy`, a task writes the rows that it has collected at this many, or about this many bytes.
@@ -41,16 +44,36 @@ export function stagedUrl({ staging }: Destination, { path, run }: StagedFile): 
   return joinUrl(staging, `${path}.${run}.staged`);
 }
 
-/** Stages the file for `path`, and describes it as one without escapes or inferred columns. */
+/**
+ * Stages the file for `path`, and describes it as one without escapes or inferred columns. Each call takes a
+ * new name: in a bucket with versioning, deleting a file that was rewritten would bring back its old bytes.
+ */
 export async function stageFile(
   destination: Destination,
   path: string,
   chunks: Chunks,
   options: WriteOptions,
 ): Promise<PartFile> {
+  const { sink } = destination;
   const file = { path, run: crypto.randomUUID().slice(0, 8) };
-  await new Storage(destination.sink.options).write(stagedUrl(destination, file), chunks, options);
-  return { ...file, escaped: 0, needsManifest: false, columns: undefined };
+  const hash = sink.options.singleFile && path === splitUrl(sink.path)[1] ? createHash(DIGEST) : undefined;
+  const hashed = async function* () {
+    for await (const chunk of chunks) {
+      hash?.update(chunk);
+      yield chunk;
+    }
+  };
+  await new Storage(sink.options).write(stagedUrl(destination, file), hashed(), options);
+  return { ...file, digest: hash?.digest("hex"), escaped: 0, needsManifest: false, columns: undefined };
+}
+
+/** Whether there is a file at `url` that has the bytes of a staged one. It reads all of that file. */
+export async function hasBytesOf(storage: Storage, url: string, { digest }: StagedFile): Promise<boolean> {
+  const file = await storage.stat(url);
+  if (file === undefined) return false;
+  const hash = createHash(DIGEST);
+  for await (const chunk of storage.read(file)) hash.update(chunk);
+  return hash.digest("hex") === digest;
 }
 
 /**
@@ -103,17 +126,17 @@ export function writeSingleFile(destination: Destination, name: string, batches:
   );
 }
 
-/** Writes a Parquet file again, with the columns of all parts. */
+/** Stages a copy of a Parquet file, with the columns of all parts. */
 export async function retypeFile(
   destination: Destination,
   part: StagedFile,
   columns: InferredColumns,
-): Promise<void> {
+): Promise<PartFile> {
   const { withColumns } = await import("./parquet/parquet_rewrite.ts");
   const [storage, url] = [new Storage(destination.sink.options), stagedUrl(destination, part)];
   const file = await storage.stat(url);
   if (file === undefined) throw lostPart(url);
-  await storage.write(url, withColumns(storage, file, columns)).catch(
+  return await stageFile(destination, part.path, withColumns(storage, file, columns), { like: url }).catch(
     explained(joinUrl(destination.sink.path, part.path)),
   );
 }

@@ -152,17 +152,16 @@ Deno.test("Writers", async (t) => {
   });
 
   await step("keep the types of partitionBy, and the order of numeric names", async (client, out, folder) => {
-    const rows = [{ n: 1, code: "42", day: new Date(0), v: 1 }, {
-      n: null,
-      code: "NULL",
-      day: new Date(5),
-      v: 2,
-    }];
+    const rows = [
+      { n: 1, code: "42", day: new Date(0), v: 1 },
+      { n: null, code: "NULL", day: new Date(5), v: 2 },
+    ];
     await from(client, rows).writeParquet(out, { partitionBy: ["n", "code", "day"] });
     assertEquals(await readParquet(client, out).toArray(), rows);
-    await readCsv(client, folder.file("years.csv", "country,2024,2023\nPeru,2,1\n")).writeCsv(out, {
-      overwrite: true,
+    const years = readCsv(client, folder.file("years.csv", "country,2024,2023\nPeru,2,1\n"), {
+      header: true,
     });
+    await years.writeCsv(out, { overwrite: true });
     assertEquals(filesIn(out), [".dask-manifest", "part-00000.csv"]);
     assertEquals(Deno.readTextFileSync(`${out}/part-00000.csv`), "country,2024,2023\nPeru,2,1\n");
   });

@@ -1,16 +1,17 @@
 /** On disk and in S3, a writer deletes only what it replaces, and a failed job changes no other's output. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { from, readCsv, readNdjson } from "../../bag.ts";
 import { sinkOf } from "../../collections/formats/options.ts";
 import type { StagedFile } from "../../collections/formats/common/format.ts";
 import { beginOutput, commitOutput, discardOutput } from "../../collections/formats/output_folder.ts";
-import { writePart } from "../../collections/formats/write.ts";
+import { stagedUrl, writePart, writeSingleFile } from "../../collections/formats/write.ts";
 import type { Client } from "../../mod.ts";
 import { type S3Options, Storage } from "../../storage/storage.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { Folder, readRows } from "../support/files/files.ts";
 import { HAS_S3_SERVER, startS3Server } from "../support/servers/s3_server.ts";
+import { VersionedS3 } from "../support/servers/versioned_s3.ts";
 
 const BY_DAY = { partitionBy: ["day"] };
 const SOME_DAYS = { ...BY_DAY, overwrite: "partitions" } as const;
@@ -67,6 +68,33 @@ async function interrupted(
 }
 
 const crash = () => Promise.reject(new RangeError("crash"));
+
+/** Stages `text` as the single CSV file of a new job. */
+async function stageSingleFile({ out, place }: Output, text: string) {
+  const sink = sinkOf("csv", `${out}/a.csv`, { ...place, singleFile: true });
+  const destination = await beginOutput(sink, crypto.randomUUID(), []);
+  const { files } = await writeSingleFile(destination, "a.csv", [[{ text }]]);
+  const needsManifest = files.some(({ needsManifest }) => needsManifest);
+  return {
+    url: stagedUrl(destination, files[0] as StagedFile),
+    commit: () => commitOutput(destination, { files, escaped: [], needsManifest }),
+    discard: () => discardOutput(destination),
+  };
+}
+
+/** Runs a commit that crashes after it has changed `count` files. Returns false if it has ended before. */
+async function crashesAfter(count: number, commit: () => Promise<void>): Promise<boolean> {
+  using patches = new DisposableStack();
+  for (const name of ["write", "move", "remove", "erase"] as const) {
+    const real = Storage.prototype[name];
+    patches.defer(() => Object.assign(Storage.prototype, { [name]: real }));
+    Storage.prototype[name] = function (this: Storage, ...args: unknown[]) {
+      return count-- > 0 ? Reflect.apply(real, this, args) : crash();
+    };
+  }
+  await commit().catch((error) => assertInstanceOf(error, RangeError));
+  return count < 0;
+}
 
 const CASES: Record<string, (output: Output, client: Client) => Promise<void>> = {
   async "refuse to delete another format, before the job runs"({ out, place, bag, write, files }) {
@@ -180,6 +208,39 @@ const CASES: Record<string, (output: Output, client: Client) => Promise<void>> =
     assertEquals(await read(), ["mon fast", "tue fast"]);
   },
 
+  async "finish a single file, wherever its commit was interrupted"(output) {
+    // A file with a line break has a manifest, which the next job must delete.
+    for (const [before, end] of [["", ""], ["\n", ""], ["", "\n"]]) {
+      for (let [count, hasCrashed] = [0, true]; hasCrashed; count++) {
+        await (await stageSingleFile(output, `old${before}`)).commit();
+        const { commit } = await stageSingleFile(output, `new${end}`);
+        hasCrashed = await crashesAfter(count, commit);
+        await commit();
+        assertEquals(await readRows("csv", `${output.out}/a.csv`, output.place), [{ text: `new${end}` }]);
+        assertEquals(await output.files(), end === "" ? ["a.csv"] : [".a.csv.dask-manifest", "a.csv"]);
+      }
+    }
+  },
+
+  async "finish a single file that is in place, although another job has begun since"(output) {
+    const first = await stageSingleFile(output, "one");
+    await assertRejects(() => interrupted(first.commit, (move) => move().then(crash)), RangeError);
+    const second = await stageSingleFile(output, "two");
+    await first.commit();
+    await second.commit();
+    await assertRejects(first.commit, TypeError, "another job has begun");
+    assertEquals(await readRows("csv", `${output.out}/a.csv`, output.place), [{ text: "two" }]);
+  },
+
+  async "don't take a lost single file for one that is in place"(output) {
+    await (await stageSingleFile(output, "old")).commit();
+    const job = await stageSingleFile(output, "new");
+    await new Storage(output.place).remove(job.url);
+    for (let attempt = 0; attempt < 2; attempt++) await assertRejects(job.commit, TypeError, "is missing");
+    await job.discard();
+    assertEquals(await readRows("csv", `${output.out}/a.csv`, output.place), [{ text: "old" }]);
+  },
+
   async "replace the unlisted parts that a failed job of 0.3 wrote in place"({ write, read, put }) {
     await put(".dask-manifest", '{"format":1,"job":"j","isComplete":false,"parts":[],"escaped":[]}');
     await put("day=sun/part-00003.csv", "v\nlost\n");
@@ -189,11 +250,17 @@ const CASES: Record<string, (output: Output, client: Client) => Promise<void>> =
   },
 };
 
-for (const isS3 of [false, true]) {
-  Deno.test(`Writers ${isS3 ? "to S3" : "to disk"}`, { ignore: isS3 && !HAS_S3_SERVER }, async (t) => {
+const SERVERS = {
+  "disk": () => undefined,
+  "S3": (folder: string) => startS3Server(folder, { isAnonymous: true }),
+  "S3 with versioning": () => new VersionedS3(),
+};
+
+for (const [store, startServer] of Object.entries(SERVERS)) {
+  Deno.test(`Writers to ${store}`, { ignore: store === "S3" && !HAS_S3_SERVER }, async (t) => {
     using folder = new Folder();
     Deno.mkdirSync(`${folder.path}/bucket`);
-    await using server = isS3 ? await startS3Server(folder.path, { isAnonymous: true }) : undefined;
+    await using server = await startServer(folder.path);
     await using cluster = await startCluster({ nWorkers: 1 });
     const [root, place] = server ? ["s3://bucket", { s3: { endpoint: server.endpoint } }] : [folder.path, {}];
     for (const [i, [name, run]] of Object.entries(CASES).entries()) {

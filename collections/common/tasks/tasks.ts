@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import type {
   Destination,
+  PartFile,
   Sink,
   SkippedRow,
   Source,
@@ -74,8 +75,8 @@ export async function beginOutput(
 export async function retypeOutput(
   { destination, columns }: { destination: Destination; columns: InferredColumns },
   part: StagedFile,
-): Promise<void> {
-  await (await import("../../formats/write.ts")).retypeFile(destination, part, columns);
+): Promise<PartFile> {
+  return await (await import("../../formats/write.ts")).retypeFile(destination, part, columns);
 }
 
 /** Replaces the earlier output. */

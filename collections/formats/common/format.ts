@@ -299,6 +299,8 @@ export interface StagedFile {
   readonly path: string;
   /** Tells it from the file of another run of its task, which may end later and have other rows. */
   readonly run: string;
+  /** For the file of a `singleFile` output: the hash by which its job recognizes it after the move. */
+  readonly digest?: string | undefined;
 }
 
 /** A file that a task has written. */
