@@ -1,7 +1,7 @@
 /** The command line of the scheduler. */
 
 import { parseAddress } from "../comm/core/address.ts";
-import { checkOptions } from "../runtime/options/options.ts";
+import { checkOptions, withAbsolutePaths } from "../runtime/options/options.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { SchedulerServer } from "../scheduler/scheduler_server.ts";
@@ -116,7 +116,10 @@ export async function startScheduler(
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  const scheduler = await withPidFile(flags, () => SchedulerServer.start(options));
+  const scheduler = await withPidFile(
+    flags,
+    () => SchedulerServer.start(withAbsolutePaths(options, SCHEDULER_OPTIONS)),
+  );
   if (journal !== undefined && options.port === 0 && contactAddress === undefined) {
     getLogger("distributed.scheduler").warning(
       "Clients and workers wait only at this address, and --port 0 picks another at each start. " +

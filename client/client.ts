@@ -8,6 +8,7 @@
  */
 
 import process from "node:process";
+import { withAbsoluteFiles } from "../security/absolute_files.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
@@ -1166,7 +1167,7 @@ export class Client implements AsyncDisposable {
    * @throws {SecurityError} If a file can't be used; the old contents stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
-    return this.#session.credentials.reload(security);
+    return this.#session.credentials.reload(withAbsoluteFiles(security));
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Submits tasks, and scatters and gathers values, with one fixed set of task options. */
 
+import { absoluteFolder } from "./cache/location.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../runtime/options/options.ts";
@@ -59,7 +60,10 @@ export class SessionSubmitter {
     this.#session = session;
     this.#scatterer = scatterer;
     this.#tasks = new TaskSubmitter(session, options);
-    this.#options = mergeOptions({}, options);
+    this.#options = mergeOptions(
+      {},
+      options.cache ? { ...options, cache: absoluteFolder(options.cache) } : options,
+    );
   }
 
   static {

@@ -1,5 +1,7 @@
 /** Clusters whose workers are jobs of Slurm. Source of the options' names: `dask_jobqueue/core.py`. */
 
+import { REMOTE_SCHEDULER_OPTIONS } from "../launcher/remote_messages.ts";
+import { withAbsolutePaths } from "../runtime/options/options.ts";
 import { addressHost, withoutPort } from "../comm/core/address.ts";
 import { AddressError } from "../comm/core/errors.ts";
 import { isLoopback } from "../comm/core/host_resolution.ts";
@@ -157,7 +159,13 @@ async function startScheduler(
   const port = host !== undefined && host !== withoutPort(host) ? {} : { port: 0 };
   const { SchedulerServer } = await import("../scheduler/scheduler_server.ts");
   const scheduler = await SchedulerServer.start(
-    { ...port, ...schedulerOptions, ...host && { host }, ...own, security: tokens.schedulerSecurity },
+    {
+      ...port,
+      ...withAbsolutePaths(schedulerOptions, REMOTE_SCHEDULER_OPTIONS),
+      ...host && { host },
+      ...own,
+      security: tokens.schedulerSecurity,
+    },
     { tokens },
   );
   const { address } = scheduler;

@@ -3,11 +3,12 @@
  * `distributed/deploy/spec.py`.
  */
 
+import { SECURITY } from "../security/absolute_files.ts";
 import { CONFIG, type ConfigOption } from "../runtime/config/config.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { FUNCTION, RECORD, type Validator } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../runtime/options/options.ts";
+import { checkOptions, type Validators, withAbsolutePaths } from "../runtime/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import type { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
@@ -46,7 +47,7 @@ const SPEC_CLUSTER_OPTIONS: Validators<SpecClusterOptions> = {
   worker: FUNCTION,
   workers: WORKERS,
   nWorkers: SIZE,
-  security: RECORD,
+  security: SECURITY,
   config: CONFIG,
 };
 
@@ -78,7 +79,10 @@ export class SpecCluster extends Cluster {
    */
   static async start(options: SpecClusterOptions): Promise<SpecCluster> {
     checkOptions("SpecCluster.start", options, SPEC_CLUSTER_OPTIONS);
-    const { scheduler, worker, workers = {}, nWorkers = 0, security } = options;
+    const { scheduler, worker, workers = {}, nWorkers = 0, security } = withAbsolutePaths(
+      options,
+      SPEC_CLUSTER_OPTIONS,
+    );
     const config = configOf(options.config);
     if (scheduler === undefined) {
       throw wrongArgument("SpecCluster.start needs a function that starts a scheduler");

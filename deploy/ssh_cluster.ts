@@ -1,5 +1,6 @@
 /** Clusters on machines that are reached by SSH. Source: `distributed/deploy/ssh.py`. */
 
+import { withAbsoluteFiles } from "../security/absolute_files.ts";
 import { addressHost } from "../comm/core/address.ts";
 import { AddressError } from "../comm/core/errors.ts";
 import { isLoopback } from "../comm/core/host_resolution.ts";
@@ -8,7 +9,7 @@ import { configOf } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { listOf, RECORD } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../runtime/options/options.ts";
+import { checkOptions, type Validators, withAbsolutePaths } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import { Security } from "../security/security.ts";
@@ -114,18 +115,19 @@ export class SSHCluster extends Cluster {
   static async start(options: SSHClusterOptions): Promise<SSHCluster> {
     needsDeno("SSHCluster.start");
     checkOptions("SSHCluster.start", options, SSH_CLUSTER_OPTIONS);
-    const { hosts = [], connectOptions = {}, schedulerOptions = {}, workerOptions = {} } = options;
+    const { hosts = [], connectOptions: ofSsh = {}, schedulerOptions = {}, workerOptions = {} } = options;
     if (hosts.length < 2) {
       throw wrongArgument("SSHCluster.start needs hosts: one for the scheduler, and one or more for workers");
     }
-    checkOptions("connectOptions of SSHCluster.start", connectOptions, SSH_CONNECT_OPTIONS);
+    checkOptions("connectOptions of SSHCluster.start", ofSsh, SSH_CONNECT_OPTIONS);
+    const connectOptions = withAbsolutePaths(ofSsh, SSH_CONNECT_OPTIONS);
     checkOptions("schedulerOptions of SSHCluster.start", schedulerOptions, REMOTE_SCHEDULER_OPTIONS);
     checkOptions("workerOptions of SSHCluster.start", workerOptions, REMOTE_WORKER_OPTIONS);
     const packageUrl = packageUrlOf("An SSHCluster", options.remotePackage);
     const given = configOf(options.config);
     const config = options.security === undefined ? given.without("distributed.comm.tls") : given;
-    const security = options.security ?? await Security.temporary();
-    const machines = new Machines(options, packageUrl, security, config);
+    const security = withAbsoluteFiles(options.security) ?? await Security.temporary();
+    const machines = new Machines({ ...options, connectOptions }, packageUrl, security, config);
     const [first = "", ...others] = hosts;
     const roles = await ClusterLifecycle.start({
       name: "SSHCluster",

@@ -1,5 +1,6 @@
 /** Options of `LocalCluster`: their types, validators and defaults. */
 
+import { withAbsoluteFiles } from "../security/absolute_files.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../runtime/options/wait_options.ts";
 import { CONFIG, type Config, type ConfigOption } from "../runtime/config/config.ts";
@@ -139,7 +140,7 @@ export interface LocalPlan {
 export function planOf(options: LocalClusterOptions): LocalPlan {
   const { security, threadsPerWorker: nthreads = 1, memoryLimit = "auto", processes = false } = options;
   const { resources, tasksPerThread, dashboard = false } = options;
-  const record = typeof security === "object" ? security : undefined;
+  const record = typeof security === "object" ? withAbsoluteFiles(security) : undefined;
   const given = configOf(options.config);
   const config = record === undefined ? given.without("distributed.comm.tls") : given;
   const protocol = options.protocol ??

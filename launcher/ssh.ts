@@ -1,8 +1,9 @@
 /** Builds `ssh` command lines. */
 
+import { absolutePath } from "../internal/absolute_path.ts";
 import { isLoopback } from "../comm/core/host_resolution.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
+import { PATH, stringsByName, text, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../runtime/options/options.ts";
 import { shellWord } from "../internal/shell_word.ts";
 import { spawnCommand } from "../runtime/processes/deno_command.ts";
@@ -24,12 +25,18 @@ export interface SSHConnectOptions {
   settings?: Readonly<Record<string, string>>;
 }
 
+/** `ssh` itself expands a path that begins with `~`, `%d` or `${HOME}`, and `none` means no file. */
+const SSH_PATH: Validator = {
+  ...PATH,
+  resolve: (path: string) => /^(?:[~%$]|none$)/.test(path) ? path : absolutePath(path),
+};
+
 /** Validators for {@linkcode SSHConnectOptions}. */
 export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
   username: text(1, 1000),
   port: whole(1, 65_535),
-  clientKey: PATH,
-  knownHosts: PATH,
+  clientKey: SSH_PATH,
+  knownHosts: SSH_PATH,
   settings: stringsByName("an object with a string for each setting of ssh_config"),
 };
 

@@ -1,5 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { sshCommand } from "./ssh.ts";
+import { resolve } from "node:path";
+import { withAbsolutePaths } from "../runtime/options/options.ts";
+import { SSH_CONNECT_OPTIONS, sshCommand } from "./ssh.ts";
 
 Deno.test("sshCommand quotes words for the shell of the other machine", async () => {
   const words = ["deno", "run", "--allow-net", "a b", "it's $HOME", "", "`x`;&"];
@@ -58,4 +60,10 @@ Deno.test("sshCommand lets a setting in any case replace a default", () => {
 
 Deno.test("sshCommand leaves the tilde of the program to the remote shell", () => {
   assertEquals(sshCommand("host", ["~/my bin/deno", "~/x"], {}).at(-1), "~/'my bin/deno' '~/x'");
+});
+
+Deno.test("SSH_CONNECT_OPTIONS resolves relative paths, but not those that ssh expands", () => {
+  const resolved = (clientKey: string) => withAbsolutePaths({ clientKey }, SSH_CONNECT_OPTIONS).clientKey;
+  assertEquals(resolved("keys/id"), resolve("keys/id"));
+  for (const path of ["~/.ssh/id", "%d/id", "${HOME}/id", "none"]) assertEquals(resolved(path), path);
 });

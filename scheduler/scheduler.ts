@@ -1,9 +1,10 @@
 /** The public `Scheduler`; the implementation is its shell (`scheduler_server.ts`). */
 
+import { withAbsoluteFiles } from "../security/absolute_files.ts";
 import { configOf } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
-import { checkOptions, type Validators } from "../runtime/options/options.ts";
+import { checkOptions, type Validators, withAbsolutePaths } from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/monitoring/camel_case.ts";
@@ -63,7 +64,7 @@ export class Scheduler implements AsyncDisposable {
   static async start(options: SchedulerOptions = {}): Promise<Scheduler> {
     checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
     needsDeno("Scheduler.start");
-    const all = { ...options, config: configOf(options.config) };
+    const all = { ...withAbsolutePaths(options, SCHEDULER_OPTIONS), config: configOf(options.config) };
     // Loaded lazily, because most programs that import this package start no scheduler.
     const { SchedulerServer } = await whileSeeding(import("./scheduler_server.ts"), all.security, all.config);
     return new Scheduler(await SchedulerServer.start(all));
@@ -124,7 +125,7 @@ export class Scheduler implements AsyncDisposable {
    * @throws {SecurityError} If a file can't be used; the old contents stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
-    return this.#shell.reloadSecurity(security);
+    return this.#shell.reloadSecurity(withAbsoluteFiles(security));
   }
 
   /**

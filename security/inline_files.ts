@@ -1,6 +1,7 @@
 /** Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere. */
 
-import { isPemText, readBytes, readPems, textOf } from "./material/pem.ts";
+import { isFileField } from "./absolute_files.ts";
+import { readBytes, readPems, textOf } from "./material/pem.ts";
 import { forRole, type TlsRole } from "./roles.ts";
 import type { Security } from "./security.ts";
 import { pem } from "./x509/pem.ts";
@@ -25,8 +26,7 @@ export async function portable(security: Security, role: TlsRole): Promise<Secur
 }
 
 async function contentOf(field: string, value: unknown): Promise<unknown> {
-  const isFile = /(?:File|Cert|Key)$/.test(field);
-  if (!isFile || typeof value !== "string" || isPemText(value)) return value;
+  if (!isFileField(field, value)) return value;
   const label = `"${field}" file "${value}"`;
   const bytes = await readBytes(label, value, MAX_BYTES);
   if (bytes[0] !== DER) return textOf(label, bytes);

@@ -173,11 +173,13 @@ export class S3 implements Backend, RangeServer {
 
   /** Deletes the current version until there is none. Unlike a list of versions, that needs no further right. */
   async erase(url: string): Promise<void> {
+    let deleted: string | undefined;
     try {
-      for (let deleted;;) {
+      while (true) {
         const reply = await this.#head(url);
         if (reply === undefined) return;
         const versionId = reply.headers.get("x-amz-version-id");
+        // The store has no versions, or has ignored the request to delete one.
         if (versionId === null || versionId === deleted) break;
         await this.#call("DELETE", url, { query: { versionId } });
         deleted = versionId;

@@ -3,6 +3,7 @@
  * `worker/worker_shell.ts`.
  */
 
+import { withAbsoluteFiles } from "../security/absolute_files.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
@@ -10,7 +11,13 @@ import { announceConfig, configOf } from "../runtime/config/load.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/options/validators.ts";
 import { described } from "../internal/options/described.ts";
-import { checkArgument, checkOptions, listFrom, type Validators } from "../runtime/options/options.ts";
+import {
+  checkArgument,
+  checkOptions,
+  listFrom,
+  type Validators,
+  withAbsolutePaths,
+} from "../runtime/options/options.ts";
 import { needsDeno } from "../internal/js_runtime_compat.ts";
 import type { Address } from "../protocol/messages/types/field_validators.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/monitoring/camel_case.ts";
@@ -75,7 +82,7 @@ export class Worker implements AsyncDisposable {
     const config = configOf(options.config);
     announceConfig(config, "worker");
     applyErrorLength(config);
-    const all = { ...options, config };
+    const all = { ...withAbsolutePaths(options, WORKER_OPTIONS), config };
     loaded = await whileSeeding(import("./reconnecting_worker.ts"), all.security, config);
     return new Worker(await loaded.ReconnectingWorker.start(address, all));
   }
@@ -143,7 +150,7 @@ export class Worker implements AsyncDisposable {
    * for tasks is unusable, the worker's own certificate is still reloaded.
    */
   reloadSecurity(security?: Security): Promise<void> {
-    return this.#worker.reloadSecurity(security);
+    return this.#worker.reloadSecurity(withAbsoluteFiles(security));
   }
 
   /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */

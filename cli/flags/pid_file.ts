@@ -1,5 +1,6 @@
 /** `--pid-file`, for supervisors that find a role by its process id. */
 
+import { absolutePath } from "../../internal/absolute_path.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";
 
@@ -21,8 +22,9 @@ export const PID_FILE_FLAG: Flags = {
  * @throws {Deno.errors.NotCapable} If the program may not write there. It does not prompt for permission.
  */
 export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Promise<Role>): Promise<Role> {
-  const path = text["pid-file"];
-  if (path === undefined) return await start();
+  const given = text["pid-file"];
+  if (given === undefined) return await start();
+  const path = absolutePath(given); // a preload may change the working directory
   const before = contentOf(path);
   write(path);
   let restored: Uint8Array | undefined;

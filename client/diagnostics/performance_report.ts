@@ -4,6 +4,7 @@
  */
 
 import { dirname } from "node:path";
+import { absolutePath } from "../../internal/absolute_path.ts";
 import { outOfRange } from "../../internal/errors.ts";
 import { PATH, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../runtime/options/options.ts";
@@ -73,6 +74,7 @@ export async function performanceReport(
     );
   }
   if (typeof target === "string") checkFolder(target);
+  const output = typeof target === "string" ? absolutePath(target) : target;
   const start = timeOf(client);
   const poller = new MemoryPoller(client);
   const sampler = new MemorySampler();
@@ -95,8 +97,8 @@ export async function performanceReport(
       const runs = await stream.runs();
       const { series: ofWorkers } = poller;
       const page = reportPage({ cluster, runs, start, stop: timeOf(client), memory, ofWorkers });
-      if (typeof target === "string") await files.writeText(target, page);
-      else await target(page);
+      if (typeof output === "string") await files.writeText(output, page);
+      else await output(page);
     },
   };
 }

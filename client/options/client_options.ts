@@ -1,10 +1,11 @@
 /** The options of `Client.connect`, and their validators. */
 
+import { SECURITY } from "../../security/absolute_files.ts";
 import { CONFIG, type ConfigOption } from "../../runtime/config/config.ts";
-import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
+import { BOOLEAN, PATH, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { OF_LOCAL_CLUSTERS } from "../../runtime/options/option_homes.ts";
-import { checkOptions, type Validators } from "../../runtime/options/options.ts";
+import { checkOptions, type Validators, withAbsolutePaths } from "../../runtime/options/options.ts";
 import type { LocalClusterOptions } from "../../launcher/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import { NAME, PLACE } from "../../protocol/messages/types/name_validators.ts";
@@ -52,7 +53,7 @@ export interface ClientOptions extends WaitOptions {
 /** Validators for {@linkcode ClientOptions}. */
 export const CLIENT_OPTIONS: Validators<ClientOptions> = {
   ...WAIT_OPTIONS,
-  security: RECORD,
+  security: SECURITY,
   name: NAME,
   schedulerFile: PATH,
   reconnect: TIMEOUT,
@@ -78,7 +79,10 @@ export function splitConnectOptions(given: ClientOptions): readonly [ClientOptio
     defined,
     ([name]) => OF_LOCAL_CLUSTERS.includes(name) ? "cluster" : "client",
   );
-  return [Object.fromEntries(client), Object.fromEntries(cluster)];
+  return [
+    withAbsolutePaths<ClientOptions>(Object.fromEntries(client), CLIENT_OPTIONS),
+    Object.fromEntries(cluster),
+  ];
 }
 
 /** @throws {TypeError} If an option is invalid, or the client connects to a `scheduler` and starts none. */

@@ -1,5 +1,6 @@
 /** Builds connection options from a {@linkcode Security} record and the configuration. */
 
+import { withAbsoluteFiles } from "../../security/absolute_files.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { currentConfig, filesOf, freshConfig, reloadConfig } from "../../runtime/config/load.ts";
@@ -81,7 +82,7 @@ export function commSettings(role: TlsRole, config: Config): CommOptions {
  * @throws {SecurityError | ConfigError} If the record or a setting can't be used.
  */
 export function withConfigured(security: Security | undefined, config: Config): Security {
-  const configured = configuredSecurity(config);
+  const configured = withAbsoluteFiles(configuredSecurity(config), config.directory);
   if (security === undefined) return configured;
   const checked = checkSecurity(security);
   const others: Record<string, unknown> = { ...configured };

@@ -1,5 +1,6 @@
 /** Validators for the options and arguments of the public API. `options.ts` applies them. */
 
+import { absolutePath } from "../absolute_path.ts";
 import { timeoutMs } from "../async/deadline.ts";
 
 /** A validator: tests a value, and describes valid values for error messages. */
@@ -18,6 +19,8 @@ export interface Validator {
   readonly parts?: Validator;
   /** Describes an invalid value for the error message. Returns undefined to use the default description. */
   fault?(value: unknown): string | undefined;
+  /** For a value that has paths: returns a valid one with absolute paths. */
+  resolve?(value: never): unknown;
 }
 
 /** `true` or `false`. */
@@ -49,6 +52,7 @@ export const NOTHING: Validator = { wanted: "null", accepts: (value) => value ==
 export const PATH: Validator = {
   wanted: "a path",
   accepts: (value) => typeof value === "string" && value !== "" && !value.includes("\0"),
+  resolve: absolutePath,
 };
 
 /** An object whose fields are validated elsewhere. */

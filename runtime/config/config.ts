@@ -1,5 +1,6 @@
 /** The `Config` class: layered settings under Dask's names, with typed getters. */
 
+import { absolutePath, workingDirectory } from "../../internal/absolute_path.ts";
 import { instanceOf, PATH, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
 import { described } from "../../internal/options/described.ts";
 import { checkArgument } from "../options/options.ts";
@@ -58,12 +59,26 @@ const BUILT_IN = "built-in defaults";
 export class Config {
   /** Sources that could not be read. */
   readonly unread: readonly UnreadPlace[];
+  /**
+   * The folder at which relative paths in the settings begin.
+   *
+   * @internal
+   */
+  readonly directory: string;
   // Private, so that inspecting a `Config` does not reveal a private key given as PEM.
   readonly #layers: readonly ConfigLayer[];
   readonly #tree = new SettingsTree();
 
-  /** Combines `layers` with the built-in settings; later layers take precedence. */
-  constructor(layers: readonly ConfigLayer[] = [], unread: readonly UnreadPlace[] = []) {
+  /**
+   * Combines `layers` with the built-in settings; later layers take precedence. Relative paths in them begin
+   * at `directory`, by default the present working directory.
+   */
+  constructor(
+    layers: readonly ConfigLayer[] = [],
+    unread: readonly UnreadPlace[] = [],
+    directory: string = workingDirectory(),
+  ) {
+    this.directory = directory;
     this.#layers = layers.map(({ source, settings }) => ({ source, settings: withNestedKeys(settings) }));
     this.unread = unread;
     this.#tree.merge(DEFAULTS, BUILT_IN);
@@ -85,7 +100,7 @@ export class Config {
         value as ConfigValue,
       ) as ConfigSection,
     }));
-    return new Config([...this.layers, ...nested], this.unread);
+    return new Config([...this.layers, ...nested], this.unread, this.directory);
   }
 
   /** Returns a copy in which the setting or section `key` is reset to its built-in defaults. */
@@ -94,6 +109,7 @@ export class Config {
     return new Config(
       this.layers.map(({ source, settings }) => ({ source, settings: omit(settings, path) })),
       this.unread,
+      this.directory,
     );
   }
 
@@ -137,6 +153,16 @@ export class Config {
     const value = this.#value(key);
     if (value === undefined) return undefined;
     return typeof value === "string" && value !== "" ? value : this.#refuse(key, "a non-empty string", value);
+  }
+
+  /**
+   * Returns an absolute path; `undefined` if the setting is unset or null.
+   *
+   * @internal
+   */
+  path(key: string): string | undefined {
+    const text = this.text(key);
+    return text && absolutePath(text, this.directory);
   }
 
   /**

@@ -3,6 +3,7 @@
  * locations, the file named by `--config`, environment variables, then flags and options.
  */
 
+import { absolutePath, workingDirectory } from "../../internal/absolute_path.ts";
 import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigOption, type UnreadPlace } from "./config.ts";
 import { ConfigError } from "./errors.ts";
@@ -60,18 +61,22 @@ const OPTIONS: Validators<LoadOptions> = { path: PATH, env: ENVIRONMENT, setting
  */
 export function loadConfig(options: LoadOptions = {}): Config {
   checkOptions("loadConfig", options, OPTIONS);
-  return gather(options);
+  return gather(options, workingDirectory());
 }
 
-function gather(options: LoadOptions, before?: Config): Config {
+function gather(options: LoadOptions, directory: string, before?: Config): Config {
   const { env, unread } = options.env === undefined ? readEnvironment() : { env: options.env, unread: [] };
   const found = places(env).map((place) =>
-    readPlace(place, place === env["DASK_CONFIG"] ? "DASK_CONFIG" : undefined, before)
+    readPlace(
+      absolutePath(place, directory),
+      place === env["DASK_CONFIG"] ? "DASK_CONFIG" : undefined,
+      before,
+    )
   );
-  if (options.path !== undefined) found.push(readPlace(options.path, "option"));
+  if (options.path !== undefined) found.push(readPlace(absolutePath(options.path, directory), "option"));
   const layers = [...found.flatMap((place) => place.layers), ...readVariables(env)].map(withNewNames);
   for (const layer of layers) checkStrictKeys(layer);
-  const gathered = new Config(layers, [...unread, ...found.flatMap((place) => place.unread)]);
+  const gathered = new Config(layers, [...unread, ...found.flatMap((place) => place.unread)], directory);
   const config = options.settings === undefined ? gathered : gathered.with(options.settings);
   for (const layer of config.layers.slice(layers.length)) checkStrictKeys(layer);
   loadedWith.set(config, options);
@@ -93,7 +98,7 @@ const reloadedAs = new WeakMap<Config, Config>();
 export function reloadConfig(config: Config): Config {
   const options = loadedWith.get(config);
   if (options === undefined) return config;
-  const fresh = gather(options, reloadedAs.get(config) ?? config);
+  const fresh = gather(options, config.directory, reloadedAs.get(config) ?? config);
   reloadedAs.set(config, fresh);
   return fresh;
 }
@@ -114,7 +119,7 @@ export function freshConfig(config: Config): Config {
       if (gone.includes(layer.source)) layers.splice(at++, 0, layer);
       else at = Math.max(at, layers.findIndex(({ source }) => source === layer.source) + 1);
     }
-    const kept = new Config(layers, fresh.unread);
+    const kept = new Config(layers, fresh.unread, fresh.directory);
     loadedWith.set(kept, loadedWith.get(fresh) as LoadOptions);
     return kept;
   } catch (error) {
@@ -127,8 +132,8 @@ export function freshConfig(config: Config): Config {
 
 /** Plain data from which another process rebuilds the same configuration. It may contain private keys. */
 export type ConfigRecipe =
-  | { readonly load: LoadOptions }
-  | Pick<Config, "layers" | "unread">;
+  & ({ readonly load: LoadOptions } | Pick<Config, "layers" | "unread">)
+  & Pick<Config, "directory">;
 
 /**
  * Returns a recipe for rebuilding `config` in another process. If `config` came from `loadConfig`, that
@@ -138,12 +143,14 @@ export type ConfigRecipe =
  */
 export function recipeOf(config: Config, changes: ConfigEnvironment = {}): ConfigRecipe {
   const load = loadedWith.get(config);
-  if (load === undefined) return { layers: config.layers, unread: config.unread };
+  const { layers, unread, directory } = config;
+  if (load === undefined) return { layers, unread, directory };
   // If this process may read only some environment variables, the other process can't inherit that
   // permission. So the values of the variables are sent to it instead.
   const isInherited = load.env === undefined && runtime.may({ name: "env" });
   return {
     load: isInherited ? load : { ...load, env: { ...load.env ?? readEnvironment().env, ...changes } },
+    directory,
   };
 }
 
@@ -153,7 +160,9 @@ export function recipeOf(config: Config, changes: ConfigEnvironment = {}): Confi
  * @throws {ConfigError} As {@linkcode loadConfig}.
  */
 export function configBy(recipe: ConfigRecipe): Config {
-  return "load" in recipe ? loadConfig(recipe.load) : new Config(recipe.layers, recipe.unread);
+  return "load" in recipe
+    ? gather(recipe.load, recipe.directory)
+    : new Config(recipe.layers, recipe.unread, recipe.directory);
 }
 
 /** Returns the files that `config` was loaded from. */

@@ -37,6 +37,18 @@ export function checkOptions<T extends object>(
 }
 
 /**
+ * Returns a copy of valid options in which the paths are absolute. A role uses its files for as long as it
+ * runs, and the program may change its working directory meanwhile.
+ */
+export function withAbsolutePaths<T extends object>(options: T, validators: Validators<T>): T {
+  const resolved = Object.entries(options).map(([name, value]) => [
+    name,
+    value === undefined ? value : validators[name as NamesOf<T>].resolve?.(value as never) ?? value,
+  ]);
+  return Object.fromEntries(resolved);
+}
+
+/**
  * Checks an argument that is not an option.
  *
  * @throws {TypeError} If its type is wrong; the message names it.

@@ -5,6 +5,7 @@
 
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { absolutePath } from "../../internal/absolute_path.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import type { Logger } from "../config/logging.ts";
@@ -24,7 +25,10 @@ export interface PreloadOptions {
 }
 
 /** Validator for {@linkcode PreloadOptions.preload}. */
-export const MODULES: Validator = listOf("modules", text(1, 10_000), 0, 100);
+export const MODULES: Validator = {
+  ...listOf("modules", text(1, 10_000), 0, 100),
+  resolve: (modules: readonly string[]) => modules.map((module) => located(module)),
+};
 /** Validator for {@linkcode PreloadOptions.preloadArgv}. */
 export const ARGV: Validator = listOf("texts", text(0, 10_000), 0, 1000);
 
@@ -69,7 +73,15 @@ export async function preloadPlugins<Host>(
 
 /** Returns the modules that {@linkcode preloadPlugins} imports. */
 export function preloadsOf({ preload }: PreloadOptions, config: Config, section: string): readonly string[] {
-  return preload ?? stringsOf(config, `${section}.preload`);
+  return preload ??
+    stringsOf(config, `${section}.preload`).map((module) => located(module, config.directory));
+}
+
+/** Makes the path of a module absolute. A Python module keeps its name, which the error quotes. */
+function located(module: string, directory?: string): string {
+  return [URL_SCHEME, PYTHON, PYTHON_MODULE].some((form) => form.test(module))
+    ? module
+    : absolutePath(module, directory);
 }
 
 function nameOf(module: string): string {

@@ -1,5 +1,6 @@
 /** Options of a scheduler, and their defaults from the configuration. */
 
+import { SECURITY } from "../../security/absolute_files.ts";
 import { parseAddress } from "../../comm/core/address.ts";
 import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
@@ -52,7 +53,7 @@ export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {
   protocol: oneOf("tcp", "tls", "inproc"),
   contactAddress: PLACE,
   limits: RECORD,
-  security: RECORD,
+  security: SECURITY,
   idleTimeout: TIMEOUT,
   workerTtl: either(TIMEOUT, NOTHING),
   allowedFailures: whole(0),

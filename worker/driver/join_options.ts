@@ -21,7 +21,7 @@ export interface JoinOptions {
 
 /** Validators for {@linkcode JoinOptions}. */
 export const JOIN_OPTIONS: Validators<JoinOptions> = {
-  join: { ...PATH, wanted: "a token, or the path of its file" },
+  join: { wanted: "a token, or the path of its file", accepts: PATH.accepts },
   identityDirectory: PATH,
 };
 

@@ -1,5 +1,6 @@
 /** Options of a worker, and their defaults from the configuration. */
 
+import { SECURITY } from "../../security/absolute_files.ts";
 import { blockedHandlers, compressionFrom } from "../../comm/core/settings.ts";
 import {
   type ConnectionLimits,
@@ -97,7 +98,7 @@ export const WORKER_OPTIONS: Validators<WorkerOptions> = {
   contactAddress: PLACE,
   schedulerFile: PATH,
   schedulerSni: text(1, 253),
-  security: RECORD,
+  security: SECURITY,
   deathTimeout: TIMEOUT,
   memoryLimit: MEMORY_LIMIT,
   localDirectory: PATH,
@@ -315,7 +316,7 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
   return {
     limit: memoryLimit ?? "auto",
     directory: localDirectory,
-    temporaryDirectory: config.text("temporary-directory"),
+    temporaryDirectory: config.path("temporary-directory"),
     target: part("target"),
     spill: part("spill"),
     pause: part("pause"),

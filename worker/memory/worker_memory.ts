@@ -1,5 +1,6 @@
 /** Sets up a worker's memory management: its limit, its result store, and its place under the governor. */
 
+import { absolutePath } from "../../internal/absolute_path.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
@@ -206,7 +207,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   try {
     const probe = await Deno.makeTempDir(); // the only way to find the temp directory
     await Deno.remove(probe);
-    const folder = probe.replace(/[/\\][^/\\]*$/, "");
+    const folder = absolutePath(probe).replace(/[/\\][^/\\]*$/, "");
     return await isAllowed(folder) ? folder : "";
   } catch (error) {
     logger.warning(

@@ -29,7 +29,7 @@ Deno.test("A pre-spawned process that has exited is not waiting, so the nanny sp
 
 const path = "/proc/self/mem"; // a read of it is an I/O error
 const UNREADABLE = {
-  settings: [{ config: { load: { path } } }, `configuration "${path}"`],
+  settings: [{ config: { load: { path }, directory: "/" } }, `configuration "${path}"`],
   certificates: [
     { config: recipeOf(new Config(), {}), options: { security: { tlsCaFile: path } } },
     `"tlsCaFile" file "${path}"`,

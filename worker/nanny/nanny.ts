@@ -1,12 +1,13 @@
 /** The public `Nanny` class. The implementation is in `worker/nanny/nanny_shell.ts`. */
 
+import { withAbsoluteFiles } from "../../security/absolute_files.ts";
 import { applyErrorLength } from "../../comm/core/settings.ts";
 import { announceConfig, configOf } from "../../runtime/config/load.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { showAs } from "../../internal/inspect.ts";
 import { described } from "../../internal/options/described.ts";
-import { checkArgument, checkOptions, listFrom } from "../../runtime/options/options.ts";
+import { checkArgument, checkOptions, listFrom, withAbsolutePaths } from "../../runtime/options/options.ts";
 import { needsDeno } from "../../internal/js_runtime_compat.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../runtime/options/wait_options.ts";
 import type { Address } from "../../protocol/messages/types/field_validators.ts";
@@ -64,7 +65,7 @@ export class Nanny implements AsyncDisposable {
     needsDeno("Nanny.start");
     const config = configOf(options.config);
     announceConfig(config, "worker");
-    return new Nanny(await startNanny(address, { ...options, config }));
+    return new Nanny(await startNanny(address, { ...withAbsolutePaths(options, NANNY_OPTIONS), config }));
   }
 
   /**
@@ -117,7 +118,7 @@ export class Nanny implements AsyncDisposable {
    * @throws {SecurityError} If a file is unusable; the old contents then stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
-    return this.#shell.reloadSecurity(security);
+    return this.#shell.reloadSecurity(withAbsoluteFiles(security));
   }
 
   /**

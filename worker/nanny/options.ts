@@ -165,7 +165,7 @@ export function mayStartThreads(options: Omit<WorkerOptions, "plugins">, config:
 
 /** Returns the permissions that a worker uses in addition to the mandatory net and read access. */
 export function optionalPermissions({ localDirectory }: NannyOptions, config: Config): KnownNeed[] {
-  const folder = localDirectory ?? config.text("temporary-directory");
+  const folder = localDirectory ?? config.path("temporary-directory");
   return [
     ...folder === undefined ? [] : [{ name: "write", path: folder } as const],
     { name: "sys", kind: "systemMemoryInfo" },

@@ -5,6 +5,7 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { absolutePath } from "../../../../internal/absolute_path.ts";
 import { DistributedError, messageOf } from "../../../../internal/errors.ts";
 import { bytesText } from "../../../../internal/units.ts";
 import { doesNotFit } from "../../../../runtime/memory/does_not_fit.ts";
@@ -143,7 +144,7 @@ async function newFolder(): Promise<WorkFolder> {
   if (systemDirectory === undefined) {
     const probe = Deno.makeTempDirSync(); // `os.tmpdir` would need another permission
     Deno.removeSync(probe);
-    systemDirectory = dirname(probe);
+    systemDirectory = dirname(absolutePath(probe));
   }
   // A thread that was ended in a query has left its folder behind.
   if (idle === undefined) await removeStaleDirectories(systemDirectory);
