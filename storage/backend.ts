@@ -88,11 +88,11 @@ export interface Backend {
   write(url: string, chunks: Chunks, options?: WriteOptions): Promise<void>;
   /** Deletes a file, if it exists. */
   remove(url: string): Promise<void>;
-  /** Like `remove`, but keeps no version of the file, if that is permitted. Stores without versions lack this. */
+  /** Like `remove`, but also deletes the versions, if it may. Stores without versions lack this. */
   erase?(url: string): Promise<void>;
   /** Returns what is in a folder. A missing folder is empty. */
   entries(folder: string): Promise<Entries>;
-  /** Moves a file over another atomically, and erases `from`. Returns false if its bytes must be copied instead. */
+  /** Moves a file over another atomically, and erases `from`. Returns false if it must be copied instead. */
   move(from: string, to: string): Promise<boolean>;
   /** Deletes a folder if it is empty. Stores without real folders lack this. */
   removeFolder?(folder: string): Promise<void>;

@@ -171,7 +171,7 @@ export class S3 implements Backend, RangeServer {
     await this.#call("DELETE", url, {});
   }
 
-  /** Deletes the current version until there is none. Unlike a list of versions, that needs no further right. */
+  /** Deletes the current version until there is none. Listing the versions would need another right. */
   async erase(url: string): Promise<void> {
     let deleted: string | undefined;
     try {

@@ -174,7 +174,11 @@ Deno.test("readCsv asks whether a first line that is like the rows is the header
     for (const text of texts) assertEquals(await read(text), await read(text, { header: true }), text);
   });
 
-  await t.step("nor if an option answers", async () => {
+  await t.step("and names the cure if the line has an empty cell above values", async () => {
+    await assertRejects(() => read("1,,2\n3,4,5\n"), Error, "If it is a row, pass { header: false }.");
+  });
+
+  await t.step("not if an option answers", async () => {
     assertEquals(await read("1,2\n", { header: ["a", "b"] }), AB);
     assertEquals(await read('\ufeff\n"a\nb";1\r\nc;2\r\n', { header: false }), [
       { column0: "a\nb", column1: "1" },

@@ -126,8 +126,8 @@ export function discardOutput(destination: Destination): Promise<void> {
 }
 
 /**
- * Whether an earlier attempt has moved a single file. No manifest says so, and the staging folder may be gone,
- * so the file's bytes must. They are read only if the job could not move the file now.
+ * Whether an earlier attempt has moved a single file. No manifest says so, and the staging folder may be
+ * gone, so the file's bytes must. They are read only if the job could not move the file now.
  */
 async function isInPlace(storage: Storage, staging: Staging, file: StagedFile): Promise<boolean> {
   const { destination } = staging;

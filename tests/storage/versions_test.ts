@@ -1,4 +1,4 @@
-/** In a bucket with versioning, a writer keeps the history of the output, but not that of its staged files. */
+/** In a bucket with versioning, a writer keeps the history of the output, but not of its staged files. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { from } from "../../bag.ts";

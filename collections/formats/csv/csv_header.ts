@@ -1,4 +1,4 @@
-/** Tells whether the first line of a CSV file could be a row, so that taking it as the header would lose it. */
+/** Tells whether the first line of a CSV file could be a row, which would be lost as the header. */
 
 import { BadValue, TwoReadings } from "../common/columns.ts";
 import { timeShaper } from "./csv_shapes.ts";

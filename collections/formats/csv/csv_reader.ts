@@ -299,7 +299,8 @@ class RecordParser {
       if (fields[index] === "") continue;
       const reason =
         `column ${index + 1} has a value but no name. Pick the named ones with columns, or name ` +
-        "all with header and { skipLines: 1 }. If the first line is a title, pass columns or skipLines.";
+        "all with header and { skipLines: 1 }. If the first line is a title, pass columns or skipLines. " +
+        "If it is a row, pass { header: false }.";
       faults.push({ position, reason, isFatal: true });
       return;
     }

@@ -111,8 +111,10 @@ export class ChunkReader {
       if (header.size >= (largest?.size ?? 0)) largest = header;
       needed += nbytes;
     };
-    const addWhole = (page: Page) =>
-      void (count(page.header), pages.push(...withoutStrays(page, this.chunk)));
+    const addWhole = (page: Page) => {
+      count(page.header);
+      for (const piece of withoutStrays(page, this.chunk)) pages.push(piece);
+    };
     let first: number | undefined;
     let dictionary: Page | undefined;
     await this.#advance(start, end, (page) => {

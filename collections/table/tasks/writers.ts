@@ -172,8 +172,8 @@ async function encodeParquet(session: Session, query: string, columns: Schema): 
 }
 
 /**
- * Returns a type that DuckDB writes correctly. It would write integers of 128 bits, such as a sum, as doubles,
- * and a null array of fixed size with invalid levels. Parquet has only lists anyway.
+ * Returns a type that DuckDB writes correctly. It would write integers of 128 bits, such as a sum, as
+ * doubles, and a null array of fixed size with invalid levels. Parquet has only lists anyway.
  */
 function writtenType(type: string): string {
   return replaceInType(replaceInType(type, /\bU?HUGEINT\b/g, "DECIMAL(38,0)"), /\[\d+\]/g, "[]");

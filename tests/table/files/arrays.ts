@@ -48,12 +48,14 @@ Deno.test("Arrays of fixed size with NULL", async (t) => {
   const path = `${folder.path}/duckdb.parquet`;
   const statement = statementOf(3000);
   const expected = await rowsOf(statement);
-  for (const options of [
-    "compression zstd",
-    "parquet_version v2",
-    "row_group_size 2048",
-    "data_page_size_limit 500",
-  ]) {
+  for (
+    const options of [
+      "compression zstd",
+      "parquet_version v2",
+      "row_group_size 2048",
+      "data_page_size_limit 500",
+    ]
+  ) {
     await t.step(`are read by a Bag from DuckDB's file with ${options}`, async () => {
       await reference.rows(`copy (${statement}) to '${path}' (format parquet, ${options})`);
       assertEquals(await readRows("parquet", path), expected);
