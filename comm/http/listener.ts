@@ -3,7 +3,6 @@
  * certificate from the cluster's CA. Only the port for health probes accepts unauthenticated clients.
  */
 
-import { Buffer } from "node:buffer";
 import { timingSafeEqual } from "node:crypto";
 import { isIP } from "node:net";
 import { formatAddress, formatHostPort, isWildcard, parseAddress } from "../core/address.ts";
@@ -320,7 +319,7 @@ function isForeign(origin: string | null, host: string): boolean {
 
 /** Compares two strings in a time that reveals only whether their lengths are equal. */
 function isSameSecret(given: string, secret: string): boolean {
-  const [left, right] = [Buffer.from(given), Buffer.from(secret)];
+  const [left, right] = [new TextEncoder().encode(given), new TextEncoder().encode(secret)];
   return left.length === right.length && timingSafeEqual(left, right);
 }
 

@@ -6,6 +6,7 @@ import vm from "node:vm";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 import { SerializationError, type Serialized } from "../msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "./serialize.ts";
+import { valueForPython } from "./python/convert.ts";
 
 /** Sends a value through a message. */
 function sent<T>(value: T): T {
@@ -76,11 +77,22 @@ Deno.test("bytes keep their class, also Node's Buffer, and only their own memory
 });
 
 Deno.test("small Buffers are sent without their neighbours in the pool, and identically at any offset", () => {
-  const pool = Buffer.alloc(Buffer.poolSize, "abc.a secret....");
+  const pool = Buffer.from("abc.a secret....".repeat(3));
   const at = (start: number) => pool.subarray(start, start + 3);
   const arrived = sent([at(0), at(32)]);
   assertEquals(arrived.map((one) => Buffer.from(one.buffer).toString()), ["abc", "abc"]);
   assertEquals(serializeValue(at(0)).frames, serializeValue(at(16)).frames); // keys are hashes of these
+});
+
+Deno.test("the pool of small Buffers is refused, also for Python, but not other memory of its size", () => {
+  const { buffer } = Buffer.from("abc");
+  for (const View of [Uint8Array, Float64Array, DataView] as (new (buffer: ArrayBuffer) => object)[]) {
+    assertThrows(() => serializeValue(new View(buffer)), Error, "pool that small Buffers share");
+    assertThrows(() => valueForPython([new View(buffer)], "args"), Error, "pool that small Buffers share");
+  }
+  assertThrows(() => serializeValue({ data: buffer }), Error, '"value.data": it is the pool');
+  assertThrows(() => serializeValue(Buffer.from(buffer)), Error, "new Uint8Array(buffer).buffer");
+  assertEquals(sent(Buffer.alloc(buffer.byteLength).buffer).byteLength, buffer.byteLength);
 });
 
 Deno.test("small Buffers that are cut from a large one still share its memory, which is sent once", () => {

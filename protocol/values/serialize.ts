@@ -36,6 +36,7 @@ import { decodeClone, decodeCloneWithViews } from "./clone/decode.ts";
 import { SlicedPayload } from "../msgpack/sliced_payload.ts";
 import { seemsToSuitColumns } from "../msgpack/columnar_heuristics.ts";
 import { Parts, PARTS_SERIALIZER, partsFromFrames, partsPayload } from "./parts.ts";
+import { spansPool } from "../../internal/buffer_pool.ts";
 
 export { SerializationError };
 
@@ -135,7 +136,8 @@ function viewPayload(view: ArrayBufferView): Serialized | undefined {
 
 function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
   const { buffer } = view;
-  return buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view) ? buffer : undefined;
+  const isUsual = buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view);
+  return isUsual && !spansPool(view) ? buffer : undefined;
 }
 
 function clonePayload(

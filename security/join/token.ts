@@ -20,6 +20,7 @@ import { der, DerReader, Tag } from "../x509/der.ts";
 import { identityOf } from "../x509/identity.ts";
 import { keyPem, makeCertificate, makeKeys } from "../x509/issue_certificate.ts";
 import { BEGIN, pem, readPem } from "../x509/pem.ts";
+import { withoutPool } from "../../internal/buffer_pool.ts";
 
 export { looksLikeToken } from "../material/token_text.ts";
 
@@ -148,7 +149,7 @@ function bodyOf(given: string): Uint8Array {
   const fault = textFault(text, given);
   if (fault !== undefined) throw new SyntaxError(fault);
   const base64 = text.slice(PREFIX.length);
-  const bytes = Buffer.from(base64, "base64url");
+  const bytes = withoutPool(() => Buffer.from(base64, "base64url"));
   let body: Uint8Array;
   try {
     body = new DerReader(bytes.subarray(0, -CHECKSUM_BYTES)).next(Tag.sequence).whole;

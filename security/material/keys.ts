@@ -1,6 +1,5 @@
 /** Parses private keys, and checks that a key is supported and matches its certificate. */
 
-import { Buffer } from "node:buffer";
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import type { Certificate } from "../x509/certificate.ts";
 import { DerReader, Tag } from "../x509/der.ts";
@@ -8,6 +7,8 @@ import { pem, type PemBlock } from "../x509/pem.ts";
 import { VerificationCache } from "../x509/verification_cache.ts";
 import { SecurityError } from "./errors.ts";
 import { blockError, type Source } from "./pem.ts";
+import { withoutPool } from "../../internal/buffer_pool.ts";
+import { asBuffer } from "../../internal/bytes.ts";
 
 /** Lists the supported keys, for error messages. */
 const USABLE = "RSA (2048 to 4096 bits), EC (P-256, P-384, P-521) and Ed25519 keys can be used";
@@ -38,7 +39,7 @@ export function privateKeyOf(
           "and let nobody else read the result",
       );
     }
-    const key = normalKey(block);
+    const key = withoutPool(() => normalKey(block));
     if (key !== undefined) return key;
   }
   const [first] = blocks;
@@ -49,7 +50,7 @@ export function privateKeyOf(
 function normalKey({ kind, content }: PemBlock): string | undefined {
   for (const type of FORMS[kind] ?? []) {
     try {
-      const key = createPrivateKey({ key: Buffer.from(firstElement(content)), format: "der", type });
+      const key = createPrivateKey({ key: asBuffer(firstElement(content)), format: "der", type });
       if (kind !== "PRIVATE KEY" && !kind.startsWith(key.asymmetricKeyType?.toUpperCase() ?? "")) continue;
       return pem("PRIVATE KEY", key.export({ type: "pkcs8", format: "der" }));
     } catch {
@@ -101,7 +102,8 @@ const matchingPairs = new VerificationCache();
  * is not enough, because the public key stored in a key file may belong to another private key.
  */
 export function keyBelongsTo(key: string, certificate: Certificate): boolean {
-  return matchingPairs.passes([Buffer.from(key), certificate.raw], () => signsFor(key, certificate));
+  const pair = [new TextEncoder().encode(key), certificate.raw];
+  return matchingPairs.passes(pair, () => withoutPool(() => signsFor(key, certificate)));
 }
 
 function signsFor(key: string, certificate: Certificate): boolean {

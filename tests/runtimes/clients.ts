@@ -13,6 +13,7 @@ import { startDecoy } from "../support/network/relayed.ts";
 import { JoinPki } from "../support/pki/join_pki.ts";
 import { rolePermissions, runToEnd } from "../support/processes.ts";
 import { type Installed, installedRuntimes, withProgram } from "../support/runtimes/installed.ts";
+import { checkPool, POOL_PROGRAM } from "../support/runtimes/pool_check.ts";
 
 const runtimes = installedRuntimes();
 const root = new URL("../../", import.meta.url);
@@ -140,6 +141,10 @@ for (const runtime of runtimes) {
       cwd: runtime.folder,
     });
     assertEquals(stdout, "15,<p>x,3\n", stderr);
+  });
+
+  Deno.test(`On ${runtime.name}, the client's key is not in the Buffer pool, and no pool is sent`, async () => {
+    await checkPool([runtime.program, await withProgram(runtime, POOL_PROGRAM)], runtime.name === "Node");
   });
 
   Deno.test(`On ${runtime.name}, starting a scheduler, worker or cluster fails with advice`, async () => {

@@ -10,6 +10,7 @@ import { freeIfNeverConnected, guardCertificates, presentedCertificates } from "
 import { fetchPlainCertificates } from "./fetch_certificates.ts";
 import { peerChain } from "../../../security/x509/peer_chain.ts";
 import type { Certificate } from "../../../security/x509/certificate.ts";
+import { withoutPool } from "../../../internal/buffer_pool.ts";
 
 /** The certificates that a TLS peer presented. */
 export interface Probe {
@@ -47,14 +48,14 @@ async function handshake(
 ): Promise<Probe> {
   const { cert, key } = TlsContext.material(context);
   const { promise, resolve } = Promise.withResolvers<Probe>();
-  const socket = connect({
+  const socket = withoutPool(() => connect({
     host: hostname,
     port,
     cert,
     key,
     rejectUnauthorized: false, // for diagnosis only; see the module comment
     checkServerIdentity: () => undefined,
-  });
+  }));
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const failed = (failure: string): void => resolve({ chain: [], failure });

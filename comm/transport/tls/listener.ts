@@ -38,6 +38,7 @@ import {
 } from "./node_internals.ts";
 import type { NodeStream } from "./node_stream.ts";
 import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
+import { withoutPool } from "../../../internal/buffer_pool.ts";
 
 /** Default timeout of the TLS handshake, in milliseconds. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -114,11 +115,11 @@ class NodeListener implements TlsListener {
   constructor(options: TlsListenOptions, isUnauthenticated: boolean) {
     this.#options = options;
     this.#isUnauthenticated = isUnauthenticated;
-    this.#tls = createServer({
+    this.#tls = withoutPool(() => createServer({
       ...tlsOptions(options.context, options),
       requestCert: !isUnauthenticated,
       handshakeTimeout: options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
-    });
+    }));
     this.#tls.on("secureConnection", (socket: TLSSocket) => this.#secured(socket));
     this.#tls.on("tlsClientError", (error: Error, socket: TLSSocket) => this.#failed(error, socket));
     this.#gate = createTcpServer((raw: Socket) => this.#arrived(raw));
@@ -134,7 +135,7 @@ class NodeListener implements TlsListener {
     this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, LISTEN_BACKLOG));
     const { context } = this.#options;
     this.#unsubscribe = context.onChange(() =>
-      this.#tls.setSecureContext(tlsOptions(context, this.#options))
+      withoutPool(() => this.#tls.setSecureContext(tlsOptions(context, this.#options)))
     );
   }
 

@@ -27,6 +27,7 @@ import {
   lacksKey,
 } from "./node_internals.ts";
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
+import { withoutPool } from "../../../internal/buffer_pool.ts";
 
 /** The transport of all `tls://` connections. */
 export const nodeTls: TlsTransport = { dial, listen: listenTls, listenUnauthenticated };
@@ -75,7 +76,7 @@ async function dialAddress(
   const { context, signal } = options;
   const receiveBuffer = new ReceiveBuffer();
   const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
-  const socket = connect(dialOptions(host, options, receiveBuffer));
+  const socket = withoutPool(() => connect(dialOptions(host, options, receiveBuffer)));
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);

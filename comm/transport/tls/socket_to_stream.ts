@@ -33,7 +33,10 @@ import { NodeStream } from "./node_stream.ts";
  */
 const DIAGNOSED_BYTES = 16 * 1024;
 
-/** Returns the `node:tls` options that dialling and listening share. */
+/**
+ * Returns the `node:tls` options that dialling and listening share. Use them only inside `withoutPool`,
+ * because Deno copies the key into a `Buffer`.
+ */
 export function tlsOptions(
   context: TlsContext,
   { acceptsTokens = false }: PeerTerms = {},

@@ -35,8 +35,9 @@ import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts"
 import { SerializationError, shownPath, Written } from "../../msgpack/serialized.ts";
 import { joinSlices, type SlicedFrame } from "../../msgpack/sliced_payload.ts";
 import { SLICE_BYTES, slicedBody } from "./sliced_body.ts";
-import { adviceFor } from "./error_hints.ts";
+import { adviceFor, POOL } from "./error_hints.ts";
 import { adoptedClass, classWithPrototype, type Codec, platformType, type ValueType } from "./value_types.ts";
+import { isPool, spansPool } from "../../../internal/buffer_pool.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
@@ -399,6 +400,7 @@ class CloneWriter {
 
   #newBuffer(buffer: ArrayBuffer, id: number): CloneKind {
     if (buffer.detached) throw this.#refusedAt(TRANSFERRED, id);
+    if (isPool(buffer)) throw this.#refusedPool(id);
     if (buffer.resizable) {
       throw this.#refusedAt(
         "a resizable ArrayBuffer would arrive with a fixed length; send a copy made by slice()",
@@ -412,11 +414,13 @@ class CloneWriter {
     if (!isStoredView(view)) this.#checkView(view, id);
     const name = nameOn(view);
     if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
-    const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
-    const { byteOffset, byteLength } = sent;
+    if (spansPool(view)) throw this.#refusedPool(id);
+    const { buffer, byteLength } = view;
+    // The surrounding bytes in a pool belong to unrelated code, and the offset varies from run to run.
+    const sent = isPool(buffer) ? new Uint8Array(buffer, view.byteOffset, byteLength).slice() : view;
     this.#buffers ??= new CloneBuffers();
     this.#begin(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view));
-    this.#out.value(this.#buffers.addView(sent.buffer, byteOffset, byteLength));
+    this.#out.value(this.#buffers.addView(sent.buffer, sent.byteOffset, byteLength));
     this.#out.value(view instanceof DataView ? byteLength : (view as Uint8Array).length);
     return CloneKind.View;
   }
@@ -599,6 +603,10 @@ class CloneWriter {
     if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
   }
 
+  #refusedPool(id: number): SerializationError {
+    return this.#refused(`it ${POOL.why}`, this.#parents[id] ?? -1, this.#steps[id], POOL.whatToDo);
+  }
+
   #refusedAt(reason: string, id: number): SerializationError {
     return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id]);
   }
@@ -720,17 +728,6 @@ export function isBuiltinView(view: ArrayBufferView): boolean {
 export function isNodeBuffer(view: ArrayBufferView): boolean {
   const { Buffer } = globalThis as { readonly Buffer?: { isBuffer(value: unknown): boolean } };
   return Buffer?.isBuffer(view) === true;
-}
-
-/**
- * Whether a view may be a slice of the pool that small `Buffer`s share. The surrounding bytes belong to
- * unrelated code, and the offset varies from run to run.
- */
-function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
-  if (!isNodeBuffer(view)) return false;
-  const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
-  const { byteLength } = view.buffer; // a pool may have a few extra bytes for alignment
-  return view.byteLength < poolSize / 2 && byteLength >= poolSize && byteLength < 2 * poolSize;
 }
 
 /** Whether a property is what an assignment creates, apart from being frozen. */

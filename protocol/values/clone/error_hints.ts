@@ -14,3 +14,9 @@ export function adviseAgainstSending(prototype: object, text: string): void {
 export function adviceFor(object: object): string | undefined {
   return advice.get(Object.getPrototypeOf(object) as object);
 }
+
+/** Why the memory of a small `Buffer` is refused, as a predicate, and the cure. */
+export const POOL = {
+  why: "is the pool that small Buffers share, and has unrelated data of this process, which may be secret",
+  whatToDo: "send the Buffer itself instead of buffer.buffer, or a copy: new Uint8Array(buffer).buffer",
+} as const;

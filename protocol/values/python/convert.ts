@@ -13,8 +13,9 @@ import { KeyEquality } from "./key_equality.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import { SerializationError, shownPath } from "../../msgpack/serialized.ts";
 import { isBuiltinView, isNodeBuffer, stepTo, viewName } from "../clone/encode.ts";
-import { adviceFor } from "../clone/error_hints.ts";
+import { adviceFor, POOL } from "../clone/error_hints.ts";
 import { isWide, wideRecords } from "../../msgpack/wide_records.ts";
+import { spansPool } from "../../../internal/buffer_pool.ts";
 
 const DEPTH_MAX = 500;
 
@@ -316,6 +317,7 @@ class ForPython {
 
   #view(view: ArrayBufferView): unknown {
     if (nameOn(view) !== undefined) throw this.#refusal("has properties besides its elements");
+    if (spansPool(view)) throw this.#refusal(POOL.why, POOL.whatToDo);
     const name = isBuiltinView(view) || isNodeBuffer(view) ? viewName(view) : "";
     const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
     if (name === "Uint8Array") return bytes;
@@ -327,12 +329,14 @@ class ForPython {
     return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]);
   }
 
-  #refusal(why: string): SerializationError {
+  #refusal(
+    why: string,
+    advice = "plain data, Date, Map, Set and typed arrays can be passed",
+  ): SerializationError {
     const path = this.#name +
       this.#steps.map((step) => typeof step === "number" ? `[${step}]` : `.${step}`).join("");
     return new SerializationError(
-      `Cannot pass "${shownPath(path)}" to Python: it ${why}; ` +
-        "plain data, Date, Map, Set and typed arrays can be passed",
+      `Cannot pass "${shownPath(path)}" to Python: it ${why}; ${advice}`,
       path,
     );
   }
