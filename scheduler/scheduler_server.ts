@@ -264,11 +264,10 @@ export class SchedulerServer {
       parts.tokens,
     );
     const { refusals } = this.#credentials;
-    const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay };
+    const shared = { state, driver, peers, graphs: this.#graphs, watch, refusals, relay, tickets };
     const streams = new Streams({
       ...shared,
       machines: this.#machines,
-      tickets,
       backlogs,
       platform,
       commOptions,

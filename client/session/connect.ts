@@ -113,7 +113,7 @@ export async function connectAndRegister(
   });
   const ticket = ticketOf(first.start);
   const waitMs = ticket?.isJournaled === true ? journalReconnectMs : task === undefined ? reconnectMs : 0;
-  const registration = { name, client: first.client, task, reconnectMs: waitMs, ticket };
+  const registration = { name, client: first.client, task, programTicket, reconnectMs: waitMs, ticket };
   const limits = { heartbeatMs, largeBytes, collectsGarbage };
   const settings = { registration, commOptions, hasHeartbeatThread, ...limits, isDirect, config, platform };
   return { first, settings };

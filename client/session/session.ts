@@ -86,7 +86,7 @@ export class Session {
 
   private constructor(first: FirstConnection, settings: SessionSettings, makeState: MakeState) {
     const { client, comm, distance, start: { heard, relays } } = first;
-    const { commOptions, platform, registration: { ticket, reconnectMs } } = settings;
+    const { commOptions, platform, registration: { ticket, programTicket, reconnectMs } } = settings;
     const { clock } = platform;
     const address = comm.peerAddress;
     this.platform = platform;
@@ -125,7 +125,7 @@ export class Session {
     const parts = { lifecycle, scheduler: this.scheduler, driver };
     const fireAndForget = this.fireAndForget = new FireAndForget({ ...parts, clock, reconnectMs });
     const fetcher = new ResultFetcher(pool, address, platform, this.routes);
-    this.tasks = new SessionTasks({ ...parts, platform, fetcher, fireAndForget, commOptions });
+    this.tasks = new SessionTasks({ ...parts, platform, fetcher, fireAndForget, commOptions, programTicket });
     reconnector.start(driver, first);
   }
 

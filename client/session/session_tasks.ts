@@ -44,6 +44,8 @@ interface SessionTasksParts {
   readonly fetcher: ResultFetcher;
   readonly fireAndForget: FireAndForget;
   readonly commOptions: CommOptions;
+  /** The ticket of the task that opened the client, if one did. */
+  readonly programTicket: string | undefined;
 }
 
 /** The owner of a session's Futures. {@linkcode TaskRegistry} documents its methods. */
@@ -59,6 +61,7 @@ export class SessionTasks implements TaskRegistry {
   readonly #driver: Driver;
   readonly #fireAndForget: FireAndForget;
   readonly #commOptions: CommOptions;
+  readonly #programTicket: string | undefined;
   readonly #host: FollowHost;
   readonly #values: TaskValues;
   readonly #noWorkerWarning: NoWorkerWarning;
@@ -72,6 +75,7 @@ export class SessionTasks implements TaskRegistry {
     this.failures = new UnreadFailures(() => driver.states(), new UnobservedFailureLog(platform.clock));
     this.#fireAndForget = parts.fireAndForget;
     this.#commOptions = parts.commOptions;
+    this.#programTicket = parts.programTicket;
     const host = this.#host = { platform, lifecycle, scheduler, tasks: this };
     this.#values = new TaskValues(host, driver, parts.fetcher);
     this.#noWorkerWarning = new NoWorkerWarning(host);
@@ -208,13 +212,14 @@ export class SessionTasks implements TaskRegistry {
     if (retrying.length === 0) return;
     this.unawaited.addAgain(retrying);
     const answers: (readonly Key[])[] = [];
+    const ticket = this.scheduler.isPython ? undefined : this.#programTicket; // Dask refuses unknown fields
     using deadline = this.lifecycle.deadline(options, "retry");
     try {
       const ask = async (keys: readonly Key[]) => {
         answers.push(
           await this.scheduler.ask(
             SCHEDULER_OPERATIONS.retry,
-            { keys, client: this.scheduler.clientId },
+            { keys, client: this.scheduler.clientId, ...ticket && { ticket } },
             deadline,
             "retry",
           ),
@@ -223,7 +228,11 @@ export class SessionTasks implements TaskRegistry {
       await inParts(retrying.map((state) => state.key), ask);
       await this.scheduler.caughtUp(deadline); // wait for the reports that dependent tasks also run again
     } catch (error) {
-      if (!(error instanceof RpcError && error.remote.fields?.["code"] === NOT_RERUN_CODE)) throw error;
+      if (!(error instanceof RpcError)) throw error;
+      // The refusal reports these tasks, so their old errors must not make `close` reject too.
+      const running = new Set(answers.flat());
+      this.failures.markRead(retrying.filter(({ key }) => !running.has(key)));
+      if (error.remote.fields?.["code"] !== NOT_RERUN_CODE) throw error;
       throw new DistributedError(NOT_RERUN_CODE, error.remote.message);
     } finally {
       this.#driver.handleNow([{ op: "retry-answer", keyRefs: retrying, running: answers.flat() }]);

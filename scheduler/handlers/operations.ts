@@ -35,7 +35,7 @@ import type { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/sche
 import { Entries } from "../../protocol/framing/incremental_encoding.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { callerOf, checkMayList, checkMayLog, checkSpeaksFor } from "../streams/authorization.ts";
+import { callerOf, checkMayList, checkMayLog, checkSpeaksFor, refusal } from "../streams/authorization.ts";
 import { relayCalls } from "./actor_relay.ts";
 import type { DebuggingRequests } from "./debugging_requests.ts";
 import type { FanOutRequests } from "./fan_out_requests.ts";
@@ -78,6 +78,7 @@ import { parseClientStreamMessage } from "../../protocol/messages/streams/client
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { handleStream } from "../../comm/rpc/handle_stream.ts";
 import { unsupportedOpLogger } from "../streams/unknown_message_log.ts";
+import type { ProgramTickets } from "../streams/program_tickets.ts";
 
 /** What the handlers need from their scheduler. */
 export interface OperationHost extends SubmitHost {
@@ -93,6 +94,8 @@ export interface OperationHost extends SubmitHost {
   readonly clock: Clock;
   /** Serves clients and workers that register. */
   readonly streams: Streams;
+  /** Checks the tickets of the clients of tasks; undefined without TLS. */
+  readonly tickets: ProgramTickets | undefined;
   /** Detects peers that vanish without closing their connection. */
   readonly watch: PeerLiveness;
   /** Collects results from workers. */
@@ -135,7 +138,7 @@ export interface OperationHost extends SubmitHost {
 /** Returns the handlers by operation. */
 export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDULER_OPERATIONS> {
   const { state, driver, observers } = host;
-  /** Passes on a request that reads or adds the output, errors or inputs of tasks. */
+  /** Passes on a request whose outcome depends on who owns its tasks. */
   const askAsCaller = <Reply>(request: CoordinationRequest, comm: Comm, signal: AbortSignal) =>
     driver.request({ ...request, caller: callerOf(comm) }, signal) as Promise<Reply>;
   const results = new ResultRelay(host);
@@ -172,9 +175,9 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     get_call: ({ key, to_run: toRun }, comm, signal) => host.debugging.getCall(key, toRun, comm.tls, signal),
     explain_failure: ({ key }, comm, signal) => host.debugging.explainFailure(key, comm.tls, signal),
     scatter: async (request, _comm, signal) => {
-      const { journalRefusal: refusal } = state;
-      if (refusal !== undefined) {
-        throw Object.assign(new Error(`Cannot scatter: ${refusal}`), { name: "OSError" });
+      const { journalRefusal } = state;
+      if (journalRefusal !== undefined) {
+        throw Object.assign(new Error(`Cannot scatter: ${journalRefusal}`), { name: "OSError" });
       }
       const keys = await host.scatterRelay.scatter(request, signal);
       host.graphs.dropReleasesOf(request.client, keys);
@@ -183,9 +186,11 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     },
     actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
     update_data: (message) => updateData(host, message),
-    retry: async ({ keys }, comm, signal) => {
+    retry: async ({ op, keys, client, ticket }, comm, signal) => {
       checkTasks(comm, keys, state);
-      const answer = driver.ask<"retry">({ op: "retry", keys });
+      const taskClient = client !== undefined && host.tickets?.proves(client, ticket) ? client : undefined;
+      const answer = driver.ask<"retry">({ op, keys, caller: callerOf(comm), taskClient });
+      if (answer.refusal !== undefined) throw refusal(comm, op, answer.refusal, host.refusals);
       if (answer.notRerun !== undefined) throw new NotRerun(answer.notRerun, "it may have started before");
       await driver.committed(signal);
       return [...answer.keys];
@@ -253,6 +258,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     events: askAsCaller,
     get_task_stream: askAsCaller,
     get_runspec: askAsCaller,
+    set_restrictions: askAsCaller,
     ...workerScopedHandlers(host),
     shuffle_barrier: async (request, comm, signal) => {
       checkRuns(host, comm, request.op, barrierOf(request.id));
@@ -316,9 +322,9 @@ async function requestDurably(
 ): Promise<unknown> {
   const reply = await driver.request(request, signal, comm.tls?.peer.identity);
   const treatment = SHARED_REQUESTS.get(request.op);
-  const refusal = treatment === undefined ? undefined : await driver.committed(signal);
-  if (refusal === undefined || treatment?.needsJournal !== true) return reply;
-  const text = `"${request.op}" was handled, but would not survive a restart: ${refusal}`;
+  const fault = treatment === undefined ? undefined : await driver.committed(signal);
+  if (fault === undefined || treatment?.needsJournal !== true) return reply;
+  const text = `"${request.op}" was handled, but would not survive a restart: ${fault}`;
   throw Object.assign(new Error(text), { name: "OSError" });
 }
 

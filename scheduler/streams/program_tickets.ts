@@ -6,7 +6,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import type { Comm } from "../../comm/core/comm.ts";
 import type { RegisterClient } from "../../protocol/messages/requests/membership.ts";
-import { NAME_MAX } from "../../protocol/messages/types/field_validators.ts";
+import { type ClientId, NAME_MAX } from "../../protocol/messages/types/field_validators.ts";
 import {
   isTaskClient,
   type ProgramId,
@@ -49,15 +49,18 @@ export class ProgramTickets {
     return signedTicket(program, signature.slice(0, SIGNATURE_LENGTH));
   }
 
+  /** Whether `client` is that of a task, and `ticket` is that of its program. */
+  proves(client: ClientId, ticket = ""): boolean {
+    // Comparing hashes takes a time that says nothing about the ticket.
+    return isTaskClient(client) && proofOf(ticket) === proofOf(this.#sign(programOf(client)));
+  }
+
   /** Returns why a new client may not have its id or its task; undefined if it may. */
-  refusal({ client, task, ticket = "" }: RegisterClient, comm: Comm): string | undefined {
+  refusal({ client, task, ticket }: RegisterClient, comm: Comm): string | undefined {
     if (comm.tls === undefined) return undefined;
     const refused = (why: string) => `Cannot register client "${client}": ${why}`;
-    const own = this.#sign(programOf(client));
-    if (own.length > NAME_MAX) return refused("its name is too long");
-    if (!isTaskClient(client) && task === undefined) return undefined;
-    // Comparing hashes takes a time that says nothing about the ticket.
-    if (isTaskClient(client) && proofOf(ticket) === proofOf(own)) return undefined;
+    if (this.#sign(programOf(client)).length > NAME_MAX) return refused("its name is too long");
+    if ((!isTaskClient(client) && task === undefined) || this.proves(client, ticket)) return undefined;
     return refused(
       "it claims to be the client of a task, but lacks the ticket that comes with the task. In a task, call " +
         'workerClient; elsewhere, choose a name that does not begin with "of("',

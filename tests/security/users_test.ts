@@ -6,7 +6,15 @@ import { jobText } from "../../cli/commands/job_text.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { loadCommOptions } from "../../comm/core/options_from_config.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { Client, fireAndForget, Scheduler, type Security, Worker, workerClient } from "../../mod.ts";
+import {
+  Client,
+  fireAndForget,
+  type Future,
+  Scheduler,
+  type Security,
+  Worker,
+  workerClient,
+} from "../../mod.ts";
 import { SCHEDULER_OPERATIONS as OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { Operation } from "../../protocol/messages/types/operation_table.ts";
 import { Folder } from "../support/files/files.ts";
@@ -238,4 +246,95 @@ Deno.test("Scheduler shows a job's output, errors and inputs only to its owner a
   // Only the job's record has the error now.
   assert((await ask("admin", OPERATIONS.explain_failure, { key: "bad" })) === null);
   await check(views(["/dashboard/error.json?key=bad", "/dashboard/tasks.json?state=failed"]));
+});
+
+Deno.test("Scheduler retries or moves a task only for its owner and administrators", async (t) => {
+  using folder = new Folder();
+  await using stack = new AsyncDisposableStack();
+  const { client, ask } = await start(stack);
+  const [ann, annAgain, bob, admin] = await Promise.all(
+    [client("ann"), client("ann", "again"), client("bob"), client("admin")],
+  );
+  const path = folder.file("runs", "");
+  const fail = (path: string) => {
+    Deno.writeTextFileSync(path, "x", { append: true });
+    throw new Error("private");
+  };
+  const runs = () => Deno.readTextFileSync(path).length;
+  const failed = ann.with({ key: "mail" }).submit(fail, path);
+  await failed.exception();
+  await ann.variable("shared").set(failed);
+  const shared = async (by: Client) => {
+    const future = await by.variable("shared").get() as typeof failed;
+    await future.exception();
+    return future;
+  };
+
+  await t.step("another user, also through a dependent or the same key", async () => {
+    const theirs = await shared(bob);
+    const dependent = bob.submit((x: unknown) => x, theirs);
+    await dependent.exception();
+    for (const future of [theirs, dependent]) {
+      await assertRejects(() => future.retry(), Error, 'task "mail" belongs to another user');
+      assertMatch((await future.exception())?.message ?? "", /may read its error/);
+    }
+    const forged = {
+      keys: ["mail"],
+      client: `Client-of(${ann.id})-1`,
+      ticket: `${ann.id}#${"0".repeat(32)}`,
+    };
+    for (const fields of [forged, { keys: ["mail"], client: ann.id }]) {
+      await assertRejects(() => ask("bob", OPERATIONS.retry, fields), Error, "belongs to another user");
+    }
+    const other = await client("bob", "other");
+    const equal = other.with({ key: "mail" }).submit(fail, path);
+    await equal.exception();
+    await assertRejects(() => equal.retry(), Error, "belongs to another user");
+    assertEquals(runs(), 1);
+  });
+
+  await t.step("another client of the owner, and an administrator", async () => {
+    for (const [by, expected] of [[annAgain, 2], [admin, 3]] as const) {
+      const future = await shared(by);
+      await future.retry();
+      await future.exception();
+      assertEquals(runs(), expected);
+    }
+  });
+
+  await t.step("each user who has submitted a pure call", async () => {
+    for (const by of [ann, bob]) {
+      const future = stack.use(by.with({ pure: true }).submit(fail, path));
+      await future.exception();
+      await future.retry();
+      await future.exception();
+    }
+    assertEquals(runs(), 6);
+  });
+
+  await t.step("a task, for its own user only", async () => {
+    const retry = async () => {
+      await using inner = await workerClient();
+      const future = await inner.variable("shared").get() as Future<unknown>;
+      await future.exception();
+      await future.retry();
+      return (await future.exception())?.message;
+    };
+    assertEquals(await ann.submit(retry).result(), "private");
+    await assertRejects(() => bob.submit(retry).result(), Error, "belongs to another user");
+    assertEquals(runs(), 7);
+  });
+
+  await t.step("set_restrictions", async () => {
+    const waiting = [ann, bob].map((by) => by.with({ workers: ["absent"] }).submit(() => 0));
+    stack.defer(async () => void await Promise.all(waiting.map((future) => future.cancel())));
+    await Promise.all([ann, bob].map((by) => by.submit(() => 0).result()));
+    const move = (user: User, futures: typeof waiting) =>
+      ask(user, OPERATIONS.set_restrictions, {
+        worker: Object.fromEntries(futures.map(({ key }) => [key, ["elsewhere"]])),
+      });
+    await assertRejects(() => move("bob", waiting.toReversed()), Error, "belongs to another user");
+    await move("ann", waiting.slice(0, 1));
+    await move("admin", waiting);
+  });
 });

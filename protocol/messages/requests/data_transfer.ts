@@ -153,6 +153,8 @@ export interface Retry {
   readonly keys: readonly Key[];
   /** Client that asks. */
   readonly client?: ClientId;
+  /** Not in Dask: the ticket of a task's client, which then acts for the owner of its job. */
+  readonly ticket?: string;
 }
 
 /** Any peer → scheduler: asks which workers hold these keys. Unknown keys have no holders. */
@@ -266,11 +268,12 @@ export function updateWorkerDataReply(value: unknown): UpdateWorkerDataReply | u
 
 /** Parses a `retry` message. Throws {@linkcode MessageError}. */
 export function parseRetry(message: RawMessage): Retry {
-  const { client } = message as { client?: unknown };
+  const { client, ticket } = message;
   return {
     op: "retry",
     keys: checkKeys(message, "keys"),
     ...isName(client) && { client: client as ClientId },
+    ...isName(ticket) && { ticket },
   };
 }
 

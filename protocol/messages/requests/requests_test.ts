@@ -41,12 +41,10 @@ const VALUE = serializeValue(1);
 const PICKLE = Uint8Array.of(0x80, 4, 0x4e, 0x2e);
 
 /** Fields that only some operations have. */
-const VALUES = kind([...same({ x: VALUE }, {}), [new Map([["x", VALUE]]), { x: VALUE }]], [
-  ABSENT,
-  null,
-  1,
-  [],
-]);
+const VALUES = kind(
+  [...same({ x: VALUE }, {}), [new Map([["x", VALUE]]), { x: VALUE }]],
+  [ABSENT, null, 1, []],
+);
 const VERSIONS = kind([
   ...same({ host: { os: "linux" }, packages: { python: "3.12" } }),
   ...[ABSENT, 5, { host: 5 }].map((odd) => [odd, { host: {}, packages: {} }] as const),
@@ -81,26 +79,21 @@ const CERTIFICATE_REQUEST = [
 const REVOKED = { id: "token-1", workers: ["a"], saved_in: ["journal"], unsaved: null };
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
 const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
-const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
-  ABSENT,
-  1,
-  long(1001),
-  new Uint8Array(65),
-]);
-const TOPICS = kind([...same(["t", "u"], new Array(1000).fill("t")), ["t", ["t"]], [new Set(["t"]), ["t"]]], [
-  ABSENT,
-  null,
-  ["t", 1],
-  new Array(1001).fill("t"),
-]);
+const TOKEN = kind(
+  [["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]],
+  [ABSENT, 1, long(1001), new Uint8Array(65)],
+);
+const TOPICS = kind(
+  [...same(["t", "u"], new Array(1000).fill("t")), ["t", ["t"]], [new Set(["t"]), ["t"]]],
+  [ABSENT, null, ["t", 1], new Array(1001).fill("t")],
+);
 const SHARED = { name: KEY, timeout: SECONDS, key: or(null, KEY), data: ANYTHING };
 /** The runtime of a plugin. */
 const RUNTIME = kind([["deno", "deno"], ["python", "python"], [ABSENT, "python"], [5, "python"]]);
-const PLUGIN = kind([[PICKLE, PICKLE], [new Pickled({ "pickled-obj": PICKLE }, []), PICKLE]], [
-  ABSENT,
-  "text",
-  new Pickled({}, []),
-]);
+const PLUGIN = kind(
+  [[PICKLE, PICKLE], [new Pickled({ "pickled-obj": PICKLE }, []), PICKLE]],
+  [ABSENT, "text", new Pickled({}, [])],
+);
 /** Timeout of a restart in seconds; null for no limit. */
 const PATIENCE = kind([...same(1.5, 0, null), [-1, 0], [Infinity, null], [ABSENT, 30]], ["1", NaN]);
 const ON_ERROR = or("raise", kind(same("raise", "return", "return_pickle", "ignore"), ["shrug", 1]));
@@ -157,9 +150,11 @@ const EXPLANATIONS = kind(
 );
 const KEYS_BY_WORKER = kind(same({ a: ["x", "y"] }, { a: [] }, {}), [null, [], { a: "x" }, { a: [null] }]);
 const NUMBERS = kind(same({ a: 1 }, {}), [null, { a: "1" }]);
-const RELAY_REPLY = kind(same({}, { error: "e" }, { unavailable: "u" }), [null, { error: 1 }, {
-  unavailable: 1,
-}]);
+const RELAY_REPLY = kind(same({}, { error: "e" }, { unavailable: "u" }), [
+  null,
+  { error: 1 },
+  { unavailable: 1 },
+]);
 const LINKS = kind(same([], [{ peer: "a" }]), [null, {}, ["a"]]);
 
 /** Fields of each request of a role, and its reply. The compiler reports those that are missing. */
@@ -171,10 +166,12 @@ const GET_DATA = [
     who: orElse(null, NAME),
     serializers: or(ABSENT, kind(same(["dask", "pickle"]), [[{}]])),
   },
-  kind(same({ status: "busy" }, { status: "OK", data: {} }), [null, { status: "OK" }, { data: {} }, {
-    status: "OK",
-    data: [],
-  }]),
+  kind(same({ status: "busy" }, { status: "OK", data: {} }), [
+    null,
+    { status: "OK" },
+    { data: {} },
+    { status: "OK", data: [] },
+  ]),
 ] as const;
 
 const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
@@ -334,16 +331,19 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     },
     NOTHING,
   ],
-  retry: [{ keys: KEYS, client: orElse(ABSENT, NAME) }, KEY_LIST],
+  retry: [{ keys: KEYS, client: orElse(ABSENT, NAME), ticket: orElse(ABSENT, NAME) }, KEY_LIST],
   who_has: [{ keys: or(null, KEYS) }, HOLDERS_BY_KEY],
   has_what: [{ workers: NAMES }, KEYS_BY_WORKER],
 
   // Queries
   identity: [
     { n_workers: or(ABSENT, NUMBER) },
-    kind(same({ type: "Scheduler", workers: {} }), [null, {}, { type: "Worker", workers: {} }, {
-      type: "Scheduler",
-    }]),
+    kind(same({ type: "Scheduler", workers: {} }), [
+      null,
+      {},
+      { type: "Worker", workers: {} },
+      { type: "Scheduler" },
+    ]),
   ],
   links: [{}, LINKS],
   ncores: [{ workers: NAMES }, NUMBERS],
@@ -351,10 +351,11 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   processing: [{ workers: NAMES }, KEYS_BY_WORKER],
   dashboard: [
     { target: TEXT },
-    kind(same({ status: 200, type: "text/plain", body: "ok" }), [null, { status: 200 }, {
-      type: "",
-      body: "",
-    }]),
+    kind(same({ status: 200, type: "text/plain", body: "ok" }), [
+      null,
+      { status: 200 },
+      { type: "", body: "" },
+    ]),
   ],
   get_task_prefix_states: [
     {},
@@ -567,10 +568,10 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   get_logs: [{ n: NULLABLE }, UNREAD],
   call_stack: [
     { keys: or(null, KEYS) },
-    kind([...same({}, { a: { x: ["f"] } }), [{ a: new Map([[["x", 0], ["f"]]]) }, { a: { [X0]: ["f"] } }]], [
-      null,
-      { a: null },
-    ]),
+    kind(
+      [...same({}, { a: { x: ["f"] } }), [{ a: new Map([[["x", 0], ["f"]]]) }, { a: { [X0]: ["f"] } }]],
+      [null, { a: null }],
+    ),
   ],
   profile: [
     {
@@ -681,11 +682,11 @@ const NANNY: Rows<typeof NANNY_OPERATIONS> = {
   plugin_remove: [{ name: NAME }, ADDED],
 };
 
-const ROLES = [["scheduler", S, SCHEDULER], ["worker", W, WORKER], [
-  "nanny",
-  NANNY_OPERATIONS,
-  NANNY,
-]] as const;
+const ROLES = [
+  ["scheduler", S, SCHEDULER],
+  ["worker", W, WORKER],
+  ["nanny", NANNY_OPERATIONS, NANNY],
+] as const;
 
 for (const [role, table, rows] of ROLES) {
   for (const [op, [fields, reply]] of Object.entries(rows)) {

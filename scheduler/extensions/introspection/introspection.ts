@@ -24,7 +24,7 @@ import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_to_sc
 import { poolOf } from "../../state/model/records/task_classification.ts";
 import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
 import { haveSameConstraints, isPossibleWorker } from "../../state/placement/constraints.ts";
-import { ADMINISTRATOR, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
+import { ADMINISTRATOR, controlRefusal, mayAccess, ownersOfTask } from "../../state/model/ownership.ts";
 
 /** Default `target_duration` of `adaptive_target`: seconds within which all work should be done. */
 const TARGET_SECONDS = 5;
@@ -96,10 +96,12 @@ export class Introspection implements Extension {
       throw new RequestError("ValueError", `Task ${keyText(key)} is not a Python task`);
     },
     check_idle: (m) => m.isIdle ? m.features.idleTimeout.since ?? m.now : null,
-    set_restrictions: (m, { worker: byKey }) => {
+    set_restrictions: (m, { worker: byKey, caller = ADMINISTRATOR }) => {
       for (const [key, names] of byKey) {
         const ts = m.tasks.get(key);
         if (ts === undefined) throw new RequestError("KeyError", keyText(key));
+        const refusal = controlRefusal(m, ts, caller, "move");
+        if (refusal !== undefined) throw new RequestError("PermissionError", refusal);
         ts.restrictions = names === null || names.length === 0 ? null : names;
       }
       return null;

@@ -17,7 +17,9 @@ import { noteSeen } from "../transitions/lost_results.ts";
 import type { AddClient, ClientMessage, Retry } from "../model/stimulus.ts";
 import { KEPT_INPUTS } from "../model/records/kept_inputs.ts";
 import {
+  ADMINISTRATOR,
   callerOfClient,
+  controlRefusal,
   mayAccess,
   mayHaveOpened,
   ownersOfClient,
@@ -320,10 +322,18 @@ function hasFailed({ state }: TaskState): boolean {
   return state === State.ERRED;
 }
 
-/** Runs failed tasks again, beginning with the tasks that raised the errors, unless one may not rerun. */
-export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards {
+/**
+ * Runs failed tasks again, beginning with the tasks that raised the errors, unless one may not rerun or
+ * belongs to another user.
+ */
+export function retryKeys(m: SchedulerMachine, stimulus: Retry): Afterwards {
+  const { ask, keys, taskClient } = stimulus;
+  const cs = taskClient === undefined ? undefined : m.clients.get(taskClient);
+  const caller = cs === undefined ? stimulus.caller ?? ADMINISTRATOR : callerOfClient(m, cs);
   const failed = new Set(keys.flatMap((key) => m.tasks.get(key) ?? []).filter(hasFailed));
   for (const ts of failed) { // also visits tasks added during the loop
+    const refusal = controlRefusal(m, ts, caller, "retry");
+    if (refusal !== undefined) return m.answer(ask, { op: "retry", keys: [], refusal });
     if (ts.mayHaveStarted) return m.answer(ask, { op: "retry", keys: [], notRerun: ts.key });
     for (const dts of ts.dependencies) if (hasFailed(dts)) failed.add(dts);
   }

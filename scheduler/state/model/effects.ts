@@ -55,6 +55,8 @@ export interface Retried {
   readonly keys: readonly Key[];
   /** If nothing was retried because one of the tasks may not rerun: its key. */
   readonly notRerun?: Key;
+  /** If nothing was retried because one of the tasks belongs to another user: the reason. */
+  readonly refusal?: string;
 }
 
 /**

@@ -115,7 +115,7 @@ export interface AskFailure extends Pick<BorrowCall, "key"> {
 
 /** A request that an extension answers. */
 export type ExtensionRequest = OwnRequest & {
-  /** The peer that asks, if the answer can contain output, errors or inputs. Default: the scheduler. */
+  /** The peer that asks, if the outcome depends on who owns a task. Default: the scheduler. */
   readonly caller?: Caller;
 };
 

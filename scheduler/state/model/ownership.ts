@@ -1,6 +1,7 @@
 /**
- * Keeps users apart. Only its owner or an administrator may cancel work, or read its output, errors and
- * inputs. {@linkcode mayAccess} is that check for every interface; the other functions find its arguments.
+ * Keeps users apart. Only its owner or an administrator may cancel, retry or move work, or read its output,
+ * errors and inputs. {@linkcode mayAccess} is that check for every interface; the other functions find its
+ * arguments.
  */
 
 import type { JobFailure, JobId } from "../../../protocol/messages/monitoring/jobs.ts";
@@ -13,6 +14,8 @@ import type { TaskFailure } from "./records/task_details.ts";
 import type { TaskState } from "./records/task_state.ts";
 import type { ClientId } from "../../../protocol/messages/types/field_validators.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
+import { isNative } from "../../../protocol/messages/types/run_spec.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 
 /** Who asks. */
 export interface Caller {
@@ -80,6 +83,24 @@ export function submittersOf(m: SchedulerMachine, ts: TaskState): Owners[] {
 /** Returns the owners of a task and its inputs. Submitting its key again does not make one. */
 export function ownersOfTask(m: SchedulerMachine, ts: TaskState): Owners {
   return submittersOf(m, ts)[0] ?? [];
+}
+
+/**
+ * Returns why the caller may not decide whether or where a task runs; undefined if it may. A pure task has no
+ * side effects, so all who have submitted it may. So may those of a Python task, which is pure by default.
+ *
+ * @param action What the caller asks for, such as "retry".
+ */
+export function controlRefusal(
+  m: SchedulerMachine,
+  ts: TaskState,
+  caller: Caller,
+  action: string,
+): string | undefined {
+  const isShared = ts.isPure || (ts.runSpec !== null && !isNative(ts.runSpec));
+  if (mayAccess(caller, isShared ? submittersOf(m, ts).flat() : ownersOfTask(m, ts))) return undefined;
+  return `The task "${keyText(ts.key)}" belongs to another user: ask its owner or an administrator to ` +
+    `${action} it`;
 }
 
 /** Returns the owners of a task's error: all who have submitted the call that raised it. */

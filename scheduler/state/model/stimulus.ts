@@ -26,6 +26,7 @@ import type { JobOwner } from "./jobs/job.ts";
 import type { WorkerInfo } from "./records/worker_state.ts";
 import type { Fact, FactChange } from "./journal_facts.ts";
 import type { ClientAccess } from "../../../protocol/messages/types/access_grant.ts";
+import type { Caller } from "./ownership.ts";
 
 /** A client registers. The answer has a refusal if it was not registered. */
 export interface AddClient {
@@ -210,6 +211,10 @@ export interface Retry {
   readonly ask: number;
   /** Failed tasks; others are ignored. */
   readonly keys: readonly Key[];
+  /** Who asks. Default: the scheduler itself. */
+  readonly caller?: Caller;
+  /** The client of a task, if it asks and has shown its ticket. It then acts for the owner of its job. */
+  readonly taskClient?: ClientId | undefined;
 }
 
 /**

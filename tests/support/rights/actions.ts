@@ -44,8 +44,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     nanny: "links",
   },
   "Run and profile tasks": {
-    scheduler:
-      `scatter update_data actor_execute retry replicate rebalance set_restrictions list_files submit_job
+    scheduler: `scatter update_data actor_execute replicate rebalance list_files submit_job
       profile_tasks start_task_metadata stop_task_metadata memory_sampler_start memory_sampler_stop
       multi_lock_acquire multi_lock_release event_wait event_set event_clear event_is_set variable_set
       variable_get queue_create queue_put queue_get queue_qsize publish_put publish_wait_flush publish_get
@@ -70,6 +69,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       get_kept_call`,
   },
   "Cancel a job": { scheduler: "cancel_job report_exit >cancel-keys:force" },
+  "Retry a task": { scheduler: "retry set_restrictions" },
   [REPLAY]: { scheduler: "get_call:replay get_kept_call:replay" },
   "Read logs": {
     scheduler: `logs get_logs worker_logs list_tokens dump_state get_cluster_state dump_cluster_state_to_url

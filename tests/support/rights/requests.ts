@@ -32,6 +32,13 @@ async function spareJob({ cluster, stack }: Subject): Promise<RawMessage> {
   return { job };
 }
 
+/** Makes a failed task for a request that runs it again. */
+async function spareFailure({ cluster, stack }: Subject): Promise<RawMessage> {
+  const failed = stack.use(cluster.owner.with({ workers: ["ordinary"] }).submit(() => JSON.parse("{")));
+  await failed.exception();
+  return { keys: [failed.key] };
+}
+
 /** Sends the marker for which requests about datasets wait. */
 async function flushed({ cluster, stack }: Subject): Promise<RawMessage> {
   const comm = stack.use(await cluster.dial(cluster.address, cluster.callers.at(-1) as Caller));
@@ -64,8 +71,8 @@ const FIELDS: Readonly<Record<string, (subject: Subject) => RawMessage | Promise
   "run": () => ({ body: functionBody(() => 0).body }),
   "profile_tasks": () => ({ key: null }),
   "memory_sampler_start": ({ cluster }) => ({ client: cluster.owner.id }),
-  "retry": () => ({ keys: [] }),
-  "set_restrictions": () => ({ worker: {} }),
+  "retry": spareFailure,
+  "set_restrictions": () => ({ worker: { [FAILED]: ["ordinary"] } }),
   "replicate": ({ result }) => ({ keys: [result], n: 1 }),
   "scatter": ({ cluster }) => ({ client: cluster.owner.id, timeout: 60 }),
   "update_data": ({ cluster }) => ({ client: cluster.owner.id, who_has: {}, nbytes: {} }),
@@ -135,12 +142,10 @@ async function cancelByForce(link: Link, { cluster }: Subject): Promise<Response
   await cluster.roundTrip();
   const keys = [task.key];
   const response = await link.stream(async (comm) => {
-    await comm.write([{ op: "client-desires-keys", keys }, {
-      op: "cancel-keys",
-      keys,
-      force: true,
-      reason: null,
-    }]);
+    await comm.write([
+      { op: "client-desires-keys", keys },
+      { op: "cancel-keys", keys, force: true, reason: null },
+    ]);
   });
   await cluster.roundTrip();
   return { ...response, isRefused: task.status !== "cancelled" };
