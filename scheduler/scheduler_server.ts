@@ -234,6 +234,7 @@ export class SchedulerServer {
       onWait: (client, count, keys, cancelled) =>
         driver.handle([{ op: "graphs-wait", client, count, keys, cancelled }]),
       onMaking: (worker, isMaking) => driver.handle([{ op: "making-graphs", worker, isMaking }]),
+      refusal: () => this.#joining.python?.refusal(),
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,
     });
@@ -258,7 +259,7 @@ export class SchedulerServer {
     });
     fanOut.plugins.restore(facts.of("plugin"));
     const joining = this.#joining = new Joining(
-      { context: commOptions.context, state, driver, peers, clock, records },
+      { context: commOptions.context, state, driver, peers, clock, records, graphs: this.#graphs },
       settings.join,
       facts,
       parts.tokens,
@@ -377,6 +378,7 @@ export class SchedulerServer {
     opened.move();
     try {
       if (journal !== undefined) await shell.#restore(journal);
+      else shell.#joining.python?.start();
       const { address } = settings.place;
       const listener = shell.#listener = await shell.#server.listen(address, commOptions);
       if (settings.contactAddress !== undefined) {
@@ -412,7 +414,7 @@ export class SchedulerServer {
       throw journalInconsistent(writer.name, cause);
     }
     this.#cancelUntrustedJobs();
-    this.#joining.belowCa?.save();
+    this.#joining.python?.start();
     const refusal = await this.#driver.committed() ??
       (this.#tickets && await writer.commit([this.#tickets.fact]));
     if (refusal !== undefined) throw new DistributedError("JOURNAL_FILE", `Cannot start: ${refusal}`);

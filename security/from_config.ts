@@ -36,6 +36,7 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
   const texts = Object.entries(TEXTS).map(([field, name]) => [field, config.text(`${TLS}.${name}`)]);
   const requireEncryption = config.boolean("distributed.comm.require-encryption");
   const revoked = config.get(`${TLS}.revoked`) ?? undefined;
+  const unsafePythonWorkers = config.boolean(`${TLS}.unsafe-python-workers`);
   const authorization = config.get(`${TLS}.authorization`);
   if (authorization === null && config.isGiven(`${TLS}.authorization`)) {
     // Reject an empty setting, such as one whose rules were commented out. Ignoring it would let everybody
@@ -52,6 +53,7 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
       ...version(config, "tlsMinVersion", "min-version"),
       ...version(config, "tlsMaxVersion", "max-version"),
       ...revoked !== undefined && { tlsRevoked: revoked },
+      ...unsafePythonWorkers !== undefined && { unsafePythonWorkers },
       ...authorization !== undefined && authorization !== null &&
         { authorization: Array.isArray(authorization) ? { rules: authorization } : authorization },
       ...requireEncryption !== undefined && { requireEncryption },

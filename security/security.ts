@@ -86,6 +86,11 @@ export type Security = Readonly<{
    * ids of joined workers, tokens or issuers.
    */
   tlsRevoked?: readonly string[];
+  /**
+   * Lets a scheduler admit Python workers, although they would obey a revoked certificate. Its holder can
+   * then read their results, and run code on them. @default {false}
+   */
+  unsafePythonWorkers?: boolean;
   /** Which certificates may play which role. @default Any certificate of the CA, any role, as in Dask */
   authorization?: Authorization;
   /** Socket options. */
@@ -174,6 +179,7 @@ const FIELDS: Readonly<Record<keyof Security, Kind>> = {
   tlsSchedulerIdentity: "string",
   tlsCrlFile: "string",
   tlsRevoked: "revoked",
+  unsafePythonWorkers: "boolean",
   authorization: "authorization",
   extraConnArgs: "object",
 };

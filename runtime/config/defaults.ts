@@ -156,6 +156,7 @@ export const DEFAULTS: ConfigSection = {
         "token-issuer": { cert: null, key: null },
         "crl-file": null,
         revoked: null,
+        "unsafe-python-workers": null,
         authorization: null,
       },
     },

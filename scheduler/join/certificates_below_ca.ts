@@ -1,6 +1,6 @@
 /**
- * Keeps Python workers out while a joined worker's certificate below the cluster's CA may be valid. Python
- * gives such a certificate full access, even after a revocation.
+ * Finds out how long a joined worker's certificate below the cluster's CA may be valid. Python gives such a
+ * certificate full access.
  *
  * Only 0.3 signed them, and it kept no list. So the evidence is a worker that has or had one, a journal of
  * 0.3 with joined workers or revocations, or revoked ids beside an issuer of 0.3.
@@ -8,20 +8,25 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { JoinedPeer } from "../../protocol/messages/types/access_grant.ts";
-import { getLogger } from "../../runtime/config/logging.ts";
 import { joinIdKind } from "../../security/join_ids.ts";
 import { TlsContext } from "../../security/live/tls_context.ts";
 import { fingerprint256 } from "../../security/x509/certificate.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
-import type { SchedulerView } from "../state/views/scheduler_view.ts";
 
-const logger = getLogger("distributed.scheduler");
+/** Certificates that Python workers would obey, but must not. */
+export interface Threat {
+  /** A clause that ends with the certificates. */
+  readonly what: string;
+  /** When the last one expires, in seconds since the epoch; `Infinity` if that is unknown. */
+  readonly until: number;
+  /** Continues the sentence "Replace the CA". */
+  readonly cure: string;
+}
 
 /** What {@linkcode CertificatesBelowCa} needs from its scheduler. */
 export interface BelowCaHost {
   readonly context: TlsContext;
-  readonly state: SchedulerView;
   readonly driver: Driver;
   readonly clock: Clock;
 }
@@ -57,21 +62,16 @@ export class CertificatesBelowCa {
     this.#host.driver.handle([{ op: "fact-changed", change: { kind: "below-ca", id: [], value } }]);
   }
 
-  /** Takes note of a joined worker, and closes the Python workers if it has such a certificate. */
-  saw({ belowCaUntil }: JoinedPeer): void {
-    if (belowCaUntil === undefined || !this.#extend(belowCaUntil)) return;
+  /** Takes note of a joined worker. Returns whether that has prolonged the threat. */
+  saw({ belowCaUntil }: JoinedPeer): boolean {
+    if (belowCaUntil === undefined || !this.#extend(belowCaUntil)) return false;
     this.save();
-    const { state, driver } = this.#host;
-    const [refusal, workers] = [this.refusal(), state.workers.ofRuntime("python")];
-    if (refusal === undefined || workers.length === 0) return;
-    logger.error(`Closing the Python workers (${workers.length}). ${refusal}`);
-    const removal = { op: "remove-worker", expected: true, stimulusId: "certificate-below-ca" } as const;
-    driver.handle(workers.map(({ address }) => ({ ...removal, worker: address })));
+    return true;
   }
 
-  /** Returns why Python workers are refused now; undefined if they are not. */
-  refusal(): string | undefined {
-    const { context, clock } = this.#host;
+  /** Returns the threat of these certificates. It has ended long ago if none is known. */
+  threat(): Threat {
+    const { context } = this.#host;
     const { issuers } = TlsContext.material(context);
     const { cas, revocation } = context.trust;
     // The key of a revoked issuer has leaked, and signs as long as the CA lasts.
@@ -80,12 +80,12 @@ export class CertificatesBelowCa {
       (leaked?.validTo.getTime() ?? 0) / 1000,
       ...cas.map(({ raw }) => this.#until[fingerprint256(raw)] ?? 0),
     );
-    if (until < clock.time()) return undefined;
-    return "Python workers are not safe in this cluster: workers that joined by token under release 0.3 got " +
-      `certificates below its CA, which can run code on Python workers, at the latest until ${
-        new Date(until * 1000).toISOString()
-      }. Replace the CA with "dask certs FOLDER --force". Or wait until those certificates have expired, ` +
-      'replace the issuers with "dask certs FOLDER --issuers --force", and restart the scheduler';
+    return {
+      what: "workers that joined by token under release 0.3 got certificates below its CA",
+      until,
+      cure: ". Or wait until those certificates have expired, replace the issuers with " +
+        '"dask certs FOLDER --issuers --force", and restart the scheduler',
+    };
   }
 
   /** Notes a certificate that lasts until `time`. Returns whether that is later than all known ones. */

@@ -10,7 +10,7 @@ import type { TlsContext } from "../../security/live/tls_context.ts";
 import type { JoinSettings } from "../driver/options.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
 import { CertificateRequests, type ClusterTokens } from "./certificate_requests.ts";
-import { CertificatesBelowCa } from "./certificates_below_ca.ts";
+import { type AdmissionHost, PythonAdmission } from "./python_admission.ts";
 import { type RevocationHost, Revocations } from "./revocations.ts";
 import { listTokens } from "./token_list.ts";
 import { type TrustingPeer, TrustUpdates } from "./trust_updates.ts";
@@ -18,7 +18,7 @@ import { type TrustingPeer, TrustUpdates } from "./trust_updates.ts";
 const logger = getLogger("distributed.scheduler");
 
 /** What joining needs from its scheduler. */
-export interface JoinHost extends Omit<RevocationHost, "context" | "updates"> {
+export interface JoinHost extends Omit<RevocationHost, "context" | "updates">, Pick<AdmissionHost, "graphs"> {
   /** Undefined without TLS; all operations are then refused. */
   readonly context: TlsContext | undefined;
 }
@@ -28,7 +28,7 @@ export class Joining {
   /** Handlers by operation. */
   readonly handlers: Handlers<typeof JOIN_OPERATIONS>;
   /** Undefined without TLS. */
-  readonly belowCa: CertificatesBelowCa | undefined;
+  readonly python: PythonAdmission | undefined;
   readonly #host: JoinHost;
   readonly #updates: TrustUpdates | undefined;
 
@@ -45,14 +45,13 @@ export class Joining {
     const updates = this.#updates = context && new TrustUpdates(context, peers);
     const revocations = context && updates &&
       new Revocations({ ...host, context, updates });
-    this.belowCa = context && new CertificatesBelowCa({ ...host, context }, facts, lifetimeMs);
+    this.python = context && new PythonAdmission({ ...host, context }, facts, lifetimeMs);
     this.handlers = {
       get_trust: () => updates?.current ?? { revoked: [] },
       join_cluster: (request, comm, signal) => requests.answer(request, comm, signal),
       worker_settings: (_, comm) => requests.settings(comm),
       renew_certificate: (request, comm, signal) => {
-        const joined = comm.tls?.peer.joined;
-        if (joined !== undefined) this.belowCa?.saw(joined);
+        this.python?.saw(comm);
         return requests.answer(request, comm, signal);
       },
       list_tokens: () =>
@@ -68,15 +67,17 @@ export class Joining {
 
   /** Takes note of a worker's certificate before it registers. Returns why it is refused, if it is. */
   workerRefusal(comm: Comm): string | undefined {
-    const joined = comm.tls?.peer.joined;
-    if (joined !== undefined) this.belowCa?.saw(joined);
+    this.python?.saw(comm);
     if (!isPython(comm.peerInfo)) return undefined;
     // Python workers read the graphs of Python clients, and return them as pickles.
-    return joined === undefined ? this.belowCa?.refusal() : "Python workers can't join by token";
+    return comm.tls?.peer.joined === undefined
+      ? this.python?.refusal()
+      : "Python workers can't join by token";
   }
 
-  /** Tells a worker or client that has just registered whom to trust. */
+  /** Takes note of a worker or client that has just registered, and tells it whom to trust. */
   welcome(peer: TrustingPeer): void {
+    this.python?.saw(peer.comm);
     this.#updates?.send([peer]);
   }
 

@@ -14,7 +14,7 @@ import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import { pickleError } from "../../protocol/values/errors/remote_error.ts";
-import { NoWorkerError } from "../state/model/errors.ts";
+import { NoWorkerError, PythonWorkersRefused } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
 import { PendingGraphs } from "./pending_graphs.ts";
 
@@ -52,6 +52,8 @@ export interface GraphQueueHost {
   onWait(client: ClientId, graphs: number, keys: readonly Key[], cancelled: readonly Key[]): void;
   /** Called when a worker starts materializing graphs, and when it has none left. */
   onMaking(worker: Address, isMaking: boolean): void;
+  /** Returns why the scheduler admits no Python workers; undefined if it does. Default: it does. */
+  refusal?(): string | undefined;
   /** Seconds that a graph waits for a worker before it fails (`no-workers-timeout`); can be `Infinity`. */
   readonly noWorkersTimeout: number;
   /** Clock for timeouts. */
@@ -128,11 +130,20 @@ export class GraphQueue {
    * request makes it start its reader process now, which takes half a second.
    */
   workerJoined(worker: Address): void {
-    this.#arrival.resolve();
-    this.#arrival = Promise.withResolvers();
+    this.#wake();
     if (this.#host.chooseWorker(new Set()) !== worker) return;
     // If this fails, the next graph starts the reader, or reports why it can't.
     this.#host.materialise([], worker, this.#closed.signal).catch(() => {});
+  }
+
+  /** Fails the graphs that wait for a Python worker, because the scheduler no longer admits any. */
+  workersRefused(): void {
+    this.#wake();
+  }
+
+  #wake(): void {
+    this.#arrival.resolve();
+    this.#arrival = Promise.withResolvers();
   }
 
   /** Marks a worker's requests as interrupted by retirement, so that they don't count as failed attempts. */
@@ -260,6 +271,8 @@ export class GraphQueue {
       const suspects = tries === 0 ? [] : [...this.#requests].filter(({ isSuspect }) => isSuspect);
       const worker = this.#host.chooseWorker(new Set([...tried, ...suspects.map(({ worker }) => worker)]));
       if (worker === undefined) {
+        const reason = this.#host.refusal?.();
+        if (reason !== undefined) return failed(graphs, (key) => new PythonWorkersRefused(key, reason));
         if (suspects.some(({ worker }) => !tried.has(worker))) {
           await orAborted(Promise.race(suspects.map(({ end }) => end.promise)), signal).catch(() => {});
           continue;
@@ -271,7 +284,8 @@ export class GraphQueue {
           continue;
         }
         const timedOut = await this.#waitForFirstWorker(client, signal);
-        if (timedOut) return graphs.map((graph) => this.#noWorkerFailure(graph));
+        const { noWorkersTimeout: seconds } = this.#host;
+        if (timedOut) return failed(graphs, (key) => new NoWorkerError(key, seconds, null, null, "python"));
         continue;
       }
       try {
@@ -364,11 +378,6 @@ export class GraphQueue {
     return late.signal.aborted;
   }
 
-  #noWorkerFailure({ keys }: PickledGraph): FailedGraph {
-    const error = new NoWorkerError(keys[0] ?? "" as Key, this.#host.noWorkersTimeout, null, null, "python");
-    return { op: "failed-graph", keys, exception: pickleError(error), traceback: null };
-  }
-
   /** Retries each graph separately after a batch crashed two workers, so that one bad graph fails alone. */
   async #oneByOne(
     client: ClientId,
@@ -380,6 +389,14 @@ export class GraphQueue {
     for (const graph of graphs) made.push(await this.#materialise(client, [graph], signal, new Set(tried)));
     return made.flat();
   }
+}
+
+/** Returns the failures of graphs, each with the error for its first key. */
+function failed(graphs: readonly PickledGraph[], errorOf: (key: Key) => Error): FailedGraph[] {
+  return graphs.map(({ keys }) => {
+    const exception = pickleError(errorOf(keys[0] ?? "" as Key));
+    return { op: "failed-graph", keys, exception, traceback: null };
+  });
 }
 
 function isPickled(message: ClientStreamMessage): message is PickledGraph {

@@ -162,6 +162,9 @@ export function handleStimulus(
       return journal.answerAfterCommit(stimulus.ask);
     case "fact-changed":
       return m.journal?.record(stimulus.change.kind, stimulus.change.id, stimulus.change.value);
+    case "python-refused":
+      m.features.pythonRefusal.current = stimulus.refusal;
+      return;
     case "close-journal":
       return journal.close(stimulus.keepsPeers);
     default:

@@ -12,7 +12,9 @@ import { pythonProgram } from "../support/python/python.ts";
 
 /** Settings of ours that Dask has not. */
 const OURS = [
-  ...["crl-file", "revoked", "authorization"].map((name) => `distributed.comm.tls.${name}`),
+  ...["crl-file", "revoked", "unsafe-python-workers", "authorization"].map((name) =>
+    `distributed.comm.tls.${name}`
+  ),
   ...["worker-issuer.cert", "worker-issuer.key", "token-issuer.cert", "token-issuer.key"].map((name) =>
     `distributed.comm.tls.${name}`
   ),

@@ -8,9 +8,9 @@ import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/scheduler_machine.ts";
 import { unrunnableTasks } from "../../state/features/stalls/unrunnable_tasks.ts";
-import { State, type TaskState } from "../../state/model/records/task_state.ts";
+import type { TaskState } from "../../state/model/records/task_state.ts";
 import { waitsForIsolation } from "../../state/placement/suspects.ts";
-import { transition } from "../../state/transitions/transitions.ts";
+import { failUnstarted } from "../../state/transitions/transitions.ts";
 import { poolOf } from "../../state/model/records/task_classification.ts";
 
 /** Number of checks per timeout period. */
@@ -41,7 +41,12 @@ export class NoWorkersTimeout implements Extension {
       if (m.now < begin + this.#timeout) since.set(ts, begin);
       else {
         failed.push(ts.key);
-        fail(m, ts, this.#timeout);
+        const { key, restrictions, resources } = ts;
+        failUnstarted(
+          m,
+          ts,
+          new NoWorkerError(key, this.#timeout, restrictions, resources, poolOf(ts).runtime),
+        );
       }
     }
     if (failed.length > 0) {
@@ -56,14 +61,4 @@ export class NoWorkersTimeout implements Extension {
     this.deadline -= seconds;
     for (const [ts, begin] of this.#since) this.#since.set(ts, begin - seconds);
   }
-}
-
-function fail(m: SchedulerMachine, ts: TaskState, timeout: number): void {
-  const exception = m.encodeError(
-    new NoWorkerError(ts.key, timeout, ts.restrictions, ts.resources, poolOf(ts).runtime),
-  );
-  transition(m, ts, State.RELEASED);
-  ts.failure = { culprit: ts.key, exception, traceback: null };
-  // Releasing the task recommended the state `waiting`. Replace that with `erred`.
-  m.recommendations.add(ts, State.ERRED);
 }

@@ -15,6 +15,7 @@ import { HoldBack } from "./hold_back/hold_back.ts";
 import { Jobs } from "./jobs/jobs.ts";
 import { JournalHandler } from "./journal/journal_handler.ts";
 import { Limiters } from "./limits/limiters.ts";
+import { PythonRefusal } from "./python_refusal/python_refusal.ts";
 import { DirectCopies } from "./reachability/direct_copies.ts";
 import { Reachability } from "./reachability/reachability.ts";
 import { Retirements } from "./retirement/retirements.ts";
@@ -60,6 +61,7 @@ export class Features implements FeatureHooks {
   readonly limiters: Limiters;
   readonly holdBack: HoldBack;
   readonly workerWaits: WorkerWaits;
+  readonly pythonRefusal: PythonRefusal;
   readonly stealing: WorkStealing;
   readonly stallWarnings: StallWarnings;
   readonly idleTimeout: IdleTimeout;
@@ -98,6 +100,7 @@ export class Features implements FeatureHooks {
     this.#add(new OverdueSuspects(m));
     this.workerWaits = this.#add(new WorkerWaits(m));
     this.#add(new ExtensionAdapter(m));
+    this.pythonRefusal = this.#add(new PythonRefusal(m));
 
     // Last, those that look at the outcome.
     this.jobs = this.#add(new Jobs(m));

@@ -10,7 +10,7 @@ import { poolOf } from "../model/records/task_classification.ts";
 import { State, type TaskState } from "../model/records/task_state.ts";
 import { expiryText, type WorkerState } from "../model/records/worker_state.ts";
 import { isPossibleWorker } from "../placement/constraints.ts";
-import { transition } from "../transitions/transitions.ts";
+import { failUnstarted } from "../transitions/transitions.ts";
 
 /** Records what a Deno worker reports about its certificate. Such a worker pauses and resumes by itself. */
 export function noteCertificate(
@@ -55,13 +55,7 @@ export function endExpiredStalls(m: SchedulerMachine, tasks: readonly TaskState[
   for (const ts of tasks) {
     if (ts.processingOn?.longRunning.has(ts) === true) continue; // it has started
     const ws = onlyExpired(m, ts);
-    if (ws === undefined) {
-      m.recommendations.add(ts, State.RELEASED);
-      continue;
-    }
-    const exception = m.encodeError(new CertificateExpired(ts.key, expiryText(ws)));
-    transition(m, ts, State.RELEASED);
-    ts.failure = { culprit: ts.key, exception, traceback: null };
-    m.recommendations.add(ts, State.ERRED); // replaces the recommendation `waiting`
+    if (ws === undefined) m.recommendations.add(ts, State.RELEASED);
+    else failUnstarted(m, ts, new CertificateExpired(ts.key, expiryText(ws)));
   }
 }

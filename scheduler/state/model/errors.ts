@@ -232,6 +232,23 @@ export class CertificateExpired extends Error {
   }
 }
 
+/** A task needs a Python worker, and the scheduler admits none. */
+export class PythonWorkersRefused extends Error {
+  /** Class name. */
+  override readonly name = "PermissionError";
+  /** Stable error code. */
+  readonly code = "PYTHON_WORKERS_REFUSED";
+  /** Key of the task. */
+  readonly key: Key;
+
+  /** @param reason Sentences with the cause and the cure. */
+  constructor(key: Key, reason: string) {
+    super(`Cannot run task "${keyText(key)}": it needs a Python worker. ${reason}`);
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
 /** A task exceeds the message size limit of its worker. */
 export class TaskTooLarge extends Error {
   /** Class name. */

@@ -385,6 +385,14 @@ export interface FactChanged {
   readonly change: FactChange<"plugin" | "below-ca">;
 }
 
+/** The scheduler has stopped admitting Python workers, or admits them again. */
+export interface PythonRefused {
+  /** Operation name. */
+  readonly op: "python-refused";
+  /** Why, and until when in seconds since the epoch (null: no known end); null if they are admitted. */
+  readonly refusal: { readonly reason: string; readonly until: number | null } | null;
+}
+
 /** Asks for the changes of a last commit, even while one is in progress. Must be the last stimulus. */
 export interface CloseJournal {
   /** Operation name. */
@@ -428,5 +436,6 @@ export type SchedulerStimulus =
   | CommitEnded
   | WaitForCommit
   | FactChanged
+  | PythonRefused
   | CloseJournal
   | Tick;

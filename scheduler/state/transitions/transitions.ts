@@ -177,3 +177,11 @@ function fillPool(m: SchedulerMachine, pool: WorkerPool): void {
     if (ts.state === State.QUEUED) return;
   }
 }
+
+/** Fails a task that has not started, and that no worker can run. */
+export function failUnstarted(m: SchedulerMachine, ts: TaskState, error: Error): void {
+  const exception = m.encodeError(error);
+  transition(m, ts, State.RELEASED);
+  ts.failure = { culprit: ts.key, exception, traceback: null };
+  m.recommendations.add(ts, State.ERRED); // replaces the recommendation `waiting`
+}
