@@ -19,8 +19,8 @@ import {
   type ClassNode,
   type FunctionNode,
   isFunctionNode,
-  literalOf,
   type MaybeNode,
+  stringOf,
 } from "./ast_helpers.ts";
 
 /** An occurrence of an identifier. */
@@ -246,9 +246,9 @@ class Analysis {
   }
 
   #import(node: ImportExpression, scope: Scope): void {
-    const specifier = literalOf(node.source);
-    if (typeof specifier === "string" && /^\.{0,2}\//.test(specifier)) {
-      this.#bind(`import("${specifier}")`, node);
+    const [whole, start] = [stringOf(node.source), startOf(node.source)];
+    if (whole === undefined ? /^\.\.?\//.test(start) : /^\.{0,2}\//.test(whole)) {
+      this.#bind(`import("${whole ?? `${start}…`}")`, node);
     }
     this.#children(node, scope);
   }
@@ -345,4 +345,12 @@ function declarePattern(pattern: MaybeNode, scope: Scope): void {
       declarePattern(pattern.left, scope);
       break;
   }
+}
+
+/** Returns the text with which a computed string is known to begin; empty if there is none. */
+function startOf(node: AnyNode): string {
+  if (node.type === "TemplateLiteral") return node.quasis[0]?.value.cooked ?? "";
+  return node.type === "BinaryExpression" && node.operator === "+"
+    ? startOf(node.left)
+    : stringOf(node) ?? "";
 }

@@ -3,7 +3,7 @@
  *
  * For a pure task whose inputs are all pure, the content key is its ordinary key, unless it uses a local
  * module, whose folder does not count. A result has no content key if anything in its history is not hashed:
- * an impure task, an actor, a key that the user chose, a module of unknown version, or a Future that was
+ * an impure task, an actor, a key that the user chose, an import that can't be pinned, or a Future that was
  * looked up by name.
  */
 
@@ -16,6 +16,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { portableHash } from "../functions/bodies/portable_hash.ts";
 import { keyOf, taskToken } from "./tokenize.ts";
+import { unknownVersion } from "../functions/modules/unpinned_imports.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -41,7 +42,7 @@ export interface PureCall {
  */
 export function contentKeyOf(call: PureCall, ordinary?: Key): Key | undefined { // hot: per task
   const { fn, name, args, references, inputs, permissions } = call;
-  if (inputs.length !== references.length || unversionedModuleOf(fn) !== undefined) return undefined;
+  if (inputs.length !== references.length || whyUnpinned(fn) !== undefined) return undefined;
   const hash = portableHash(fn);
   if (
     ordinary !== undefined && hash === fn.hash &&
@@ -76,48 +77,34 @@ const warned = new WeakSet<NamedFunctionBody>();
 export function warnNotCached(fn: NamedFunctionBody): void {
   if (warned.has(fn.code ?? fn)) return;
   warned.add(fn.code ?? fn);
-  const module = unversionedModuleOf(fn);
-  logger.warning(
-    `Results of "${fn.name}" are not cached, because ` +
-      (module === undefined
-        ? "the cache could not tell when an input changes. Inputs must be scattered values or results of " +
-          'this client\'s pure tasks, with no "key" option, actor or Python function before them'
-        : `the version of "${module}" is unknown. Import it from a module, or give the package an exact version`),
-  );
+  const why = whyUnpinned(fn) ??
+    "the cache could not tell when an input changes. Inputs must be scattered values or results of " +
+      'this client\'s pure tasks, with no "key" option, actor or Python function before them';
+  logger.warning(`Results of "${fn.name}" are not cached, because ${why}`);
 }
 
-const unversioned = new WeakMap<Uint8Array, string | null>();
+const reasons = new WeakMap<Uint8Array, string | null>();
 
-/** Returns a module that a function imports, and that could change while the function's hash stays. */
-function unversionedModuleOf(fn: NamedFunctionBody): string | undefined { // hot: per task
-  let module = unversioned.get(fn.body);
-  if (module === undefined) unversioned.set(fn.body, module = unversionedIn(fn.body).next().value ?? null);
-  return module ?? undefined;
+/** Returns why a module that a function imports could change while the function's hash stays, if one could. */
+function whyUnpinned(fn: NamedFunctionBody): string | undefined { // hot: per task
+  let why = reasons.get(fn.body);
+  if (why === undefined) reasons.set(fn.body, why = unpinnedIn(fn.body).next().value ?? null);
+  return why ?? undefined;
 }
 
-/** Matches an `import()` of a string literal. */
-const IMPORT = /\bimport\s*\(\s*["'`]([^"'`$\s]+)["'`]/g;
-
-/** Yields such modules from a function body, and from the bodies inside it (`docs/internals/wire.md`). */
-function* unversionedIn(body: Uint8Array): Generator<string, undefined> {
+/** Yields such reasons from a function body, and from the bodies inside it (`docs/internals/wire.md`). */
+function* unpinnedIn(body: Uint8Array): Generator<string, undefined> {
   const fields = decodeMsgpack(body) as Record<string, unknown>;
-  const { source, specifiers, links, bodies, classes } = fields;
+  const { specifiers, links, bodies, classes } = fields;
   const targets = [fields, ...listOf(specifiers).map((specifier) => listOf(specifier)[2])].filter(isRecord);
-  for (const { url } of targets) {
-    if (typeof url === "string" && isRange(url)) yield url;
-  }
-  const replaced = new Set(listOf(specifiers).map((specifier) => listOf(specifier)[1]));
-  for (const { 0: text, 1: name = "", index } of typeof source === "string" ? source.matchAll(IMPORT) : []) {
-    if (mayChange(name) && !replaced.has(index + text.length)) yield name;
+  for (const { url, unpinned } of targets) {
+    if (typeof unpinned === "string") yield unpinned;
+    if (typeof url === "string" && isRange(url)) yield unknownVersion(url);
   }
   const ofClasses = classes instanceof Uint8Array ? listOf(decodeMsgpack(classes)).flat() : [];
   for (const inner of [...listOf(links), ...listOf(bodies), ...ofClasses]) {
-    if (inner instanceof Uint8Array) yield* unversionedIn(inner);
+    if (inner instanceof Uint8Array) yield* unpinnedIn(inner);
   }
-}
-
-function mayChange(specifier: string): boolean {
-  return /^(?:file:|\.{0,2}\/)/.test(specifier) || isRange(specifier);
 }
 
 function listOf(value: unknown): readonly unknown[] {

@@ -40,6 +40,11 @@ export function packageModule(path: string, folder: string = PACKAGE.href): stri
   return new URL(isCompiled ? path.replace(/\.ts$/, ".js") : path, folder).href;
 }
 
+/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
+export function isOwnEntry(url: string): boolean {
+  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
+}
+
 /** Whether a thread may load this package. */
 export function mayLoadPackage(): boolean {
   return !IS_BUNDLED && (PACKAGE.protocol !== "file:" || runtime.may({ name: "read", path: PACKAGE }));

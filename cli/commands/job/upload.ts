@@ -11,11 +11,10 @@ import { isFromWeb, webPins } from "../../../client/functions/modules/http_modul
 import { absolute } from "../../../client/functions/modules/import_map.ts";
 import { pinsOf, runnable } from "../../../client/functions/modules/module_graph.ts";
 import { noteInstalled } from "../../../client/functions/modules/package_tree.ts";
-import { isOwnEntry } from "../../../client/functions/program/call_sites.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../../internal/errors.ts";
 import { dependencyOf, isInPackage } from "../../../runtime/modules/installed_packages.ts";
 import { foldersAbove, readBytes, readText, stringFromUtf8 } from "../../../runtime/modules/local_files.ts";
-import { PACKAGE } from "../../../runtime/modules/package_files.ts";
+import { isOwnEntry, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { packageId, packageParts, splitBareName } from "../../../runtime/modules/package_versions.ts";
 import { isTypeScript } from "../../../runtime/modules/source_maps.ts";
 import { OWN_PACKAGE, type UploadedProgram } from "../../../runtime/modules/uploaded_program.ts";

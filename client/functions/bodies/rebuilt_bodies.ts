@@ -2,11 +2,10 @@
 
 import { runtime } from "../../../internal/js_runtime_compat.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
-import { PACKAGE } from "../../../runtime/modules/package_files.ts";
+import { isOwnEntry, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { bodyHash, withFields } from "../common/body_hash.ts";
 import { refusal } from "../common/function_refusals.ts";
 import { graphOfImport, moduleBody, uploadedGraph } from "./module_body.ts";
-import { isOwnEntry } from "../program/call_sites.ts";
 import { type External, isExternal } from "../program/module_outline.ts";
 import { homeOf, OWN } from "../state/external_calls.ts";
 import { exportNameOf, type Slices, slicesFor } from "../state/module_slices.ts";

@@ -141,8 +141,8 @@ function withImports(
   const byCaller = resolved.get(plain) ?? new Map<string, NamedFunctionBody>();
   let made = byCaller.get(caller);
   if (made === undefined) {
-    const specifiers = resolveImports(imports, plain.name, text, caller);
-    made = specifiers.length === 0 ? plain : withFields(plain, { specifiers });
+    const fields = resolveImports(imports, plain.name, text, caller);
+    made = Object.keys(fields).length === 0 ? plain : withFields(plain, fields);
     resolved.set(plain, byCaller.set(caller, made));
   }
   return made;
@@ -152,7 +152,12 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
   const { asClass } = options;
   const [open, close] = asClass === undefined ? ["", ""] : CLASS_WRAPPERS[asClass];
   const whole = open + (asClass === "bare" ? bareClass(name, text) : text) + close;
-  const { source, stops, imports: found, ...analysis } = standaloneSource(name, whole, options, open.length);
+  const { source, stops, imports: found, unpinned, ...analysis } = standaloneSource(
+    name,
+    whole,
+    options,
+    open.length,
+  );
   const isScope = analysis.captured.length > 0 || asClass === "bare";
   const [before, after] = isScope ? scopeOf(analysis.captured) : ["", ""];
   const body = encodeMsgpack({ // undefined fields are omitted
@@ -171,6 +176,7 @@ function makeBody(name: string, text: string, options: SourceOptions): NamedFunc
       ? "class"
       : undefined,
     watched: options.found,
+    unpinned,
   });
   const imports = found.map(([start, end, name]) =>
     [start + before.length, end + before.length, name] as const

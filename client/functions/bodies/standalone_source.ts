@@ -15,7 +15,7 @@ import { findStrictDifference } from "../../../analysis/functions/strict_mode.ts
 import type { StopPoints } from "../../../protocol/messages/functions/cancellation_points.ts";
 import type { Sharing } from "../../../protocol/messages/functions/input_access_mode.ts";
 import { findStopPoints } from "../../../protocol/find_stop_points.ts";
-import { type BareImport, findBareImports } from "./dynamic_imports.ts";
+import { type BareImport, findBareImports, findUnpinnedImport } from "./dynamic_imports.ts";
 import {
   GLOBAL_OBJECTS,
   type GlobalUses,
@@ -88,6 +88,8 @@ export interface Standalone extends SourceAnalysis {
   readonly stops: StopPoints;
   /** The bare specifiers that the function imports. */
   readonly imports: readonly BareImport[];
+  /** Why one of its other imports can change unnoticed, if it can. */
+  readonly unpinned: string | undefined;
 }
 
 /**
@@ -194,6 +196,7 @@ export function standaloneSource(
     captured,
     stops: findStopPoints(node, shift),
     imports: findBareImports(node, shift),
+    unpinned: /import|require/i.test(source) ? findUnpinnedImport(node) : undefined,
     sharing: findSharing(node, captured),
     unknown: unknown.filter(unsent).map(inText),
     ambiguous: ambiguous.filter(unsent).map(inText),

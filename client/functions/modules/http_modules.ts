@@ -19,6 +19,17 @@ export function isFromWeb(specifier: string): boolean {
   return /^https?:/.test(specifier);
 }
 
+/** Whether the URL of a remote module names a version. */
+export function hasVersion(url: string): boolean {
+  const { pathname, search } = new URL(url);
+  return VERSION.test(pathname + search);
+}
+
+/** Returns a module among the roots of `pins` that has neither a hash there nor a version in its URL. */
+export function unpinnedRoot({ roots, remote, redirects }: WebPins): string | undefined {
+  return roots.find((url) => !Object.hasOwn(remote, redirects[url] ?? url) && !hasVersion(url));
+}
+
 /**
  * Returns the lock file that records the remote module at `url`, with all its other modules and packages,
  * because that module may import them. Warns if no lock file records it and `url` has no version.
@@ -32,8 +43,7 @@ export function webPins(url: string, importer?: string): WebPins {
   if (lock !== undefined) {
     return { specifiers: lock.specifiers, remote: lock.remote, redirects: lock.redirects, roots: [url] };
   }
-  const { pathname, search } = new URL(url);
-  if (!VERSION.test(pathname + search)) {
+  if (!hasVersion(url)) {
     logger.warning(
       `Workers could load different contents of "${url}": put a version in the URL, or record its hash in ` +
         `deno.lock with "deno cache ${importer ?? url}"`,

@@ -10,7 +10,7 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import { messageOf, wrongArgument } from "../../../internal/errors.ts";
 import { resolveHere } from "../../../runtime/modules/import_module.ts";
 import { isInPackage, type Packages } from "../../../runtime/modules/installed_packages.ts";
-import { packageId } from "../../../runtime/modules/package_versions.ts";
+import { isRange, packageId } from "../../../runtime/modules/package_versions.ts";
 import { readBytes, readText, stringFromUtf8 } from "../../../runtime/modules/local_files.ts";
 import { isRequiredPath } from "../../../runtime/modules/require_specifiers.ts";
 import { compiledModule, isTypeScript } from "../../../runtime/modules/source_maps.ts";
@@ -21,8 +21,10 @@ import { installedPackage } from "./program_imports.ts";
 import { adviceFor, exactPackage } from "./package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
 import { guessRequired, requiredIn } from "./require_calls.ts";
-import { isFromWeb, type WebPins, webPins } from "./http_modules.ts";
+import { isFromWeb, unpinnedRoot, type WebPins, webPins } from "./http_modules.ts";
 import { nodesIn, specifierOf, stringOf } from "../../../analysis/functions/ast_helpers.ts";
+import { computedName, firstRequired, unknownVersion } from "./unpinned_imports.ts";
+import { isOwnEntry } from "../../../runtime/modules/package_files.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -30,6 +32,9 @@ const logger = getLogger("distributed.client");
 const FILES_MAX = 10_000;
 /** Matches what looks like an import, and captures its specifier. */
 export const ANY_IMPORT: RegExp = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
+
+/** Matches what looks like an `import()` or `require()` of anything but one string literal. */
+const COMPUTED = /\b(?:import|require)\s*\((?!\s*(["'`])[^"'`$\n]*\1\s*[,)])/;
 
 /** Matches the ways in which a module learns its own URL or path. */
 const LOCATION =
@@ -56,6 +61,8 @@ export interface ModuleGraph {
   readonly web?: WebPins;
   /** Present if a module may find out where it is, so that a copy elsewhere could compute something else. */
   readonly sees_location?: true;
+  /** Present if a module can change while the fields above stay: why (`unpinned_imports.ts`). */
+  readonly unpinned?: string;
   /** The packages that the modules import, directly or not. */
   readonly packages?: Packages;
 }
@@ -70,6 +77,8 @@ interface Imports {
   readonly areSure: boolean;
   /** Whether it may also load modules by computed names, which depend on its folder. */
   readonly hasComputed?: boolean;
+  /** A package that it loads by `require`, in the version that the worker has. */
+  readonly requiredPackage?: string | undefined;
 }
 
 /** The cached analysis of a file, which depends only on its bytes. */
@@ -87,6 +96,8 @@ interface File {
   readonly imported: Set<string>;
   /** The input to the file's version: its content hash, and what its specifiers resolve to. */
   needs: string;
+  /** Why one of its imports can change unnoticed, if it can. */
+  unpinned?: string;
 }
 
 const ABSENT: File = {
@@ -116,7 +127,9 @@ export function readModuleGraph(
 ): ModuleGraph | undefined {
   if (!url.startsWith("file:")) {
     const pinned = pinsOf([url], isFromWeb(url) ? [webPins(url)] : []);
-    return Object.keys(pinned).length === 0 ? undefined : { files: {}, imports: {}, ...pinned };
+    return Object.keys(pinned).length === 0
+      ? undefined
+      : { files: {}, imports: {}, ...pinned, ...unpinnedOnWeb(pinned) };
   }
   const files = new Map<string, File>();
   const imports: Record<string, string> = {};
@@ -140,6 +153,8 @@ export function readModuleGraph(
     const scanned = scan(at, bytes);
     const file: File = { bytes, scanned, imported: new Set(), needs: scanned.content };
     files.set(at, file);
+    if (scanned.hasComputed === true) file.unpinned ??= computedName(`"${at}"`);
+    if (scanned.requiredPackage !== undefined) file.unpinned ??= unknownVersion(scanned.requiredPackage);
     const names = new Set(scanned.names);
     for (const target of requiredFiles(scanned.required, at)) {
       names.delete(target.name);
@@ -157,6 +172,10 @@ export function readModuleGraph(
         file.needs += ` ${name} ${mapped} ${JSON.stringify(describePackages([mapped], url))}`;
         targets.add(mapped);
       }
+      // What the program can't resolve, or has only a range for, is left to the worker.
+      if (isRange(mapped ?? name) || !URL.canParse(absolute(mapped ?? name, at))) {
+        file.unpinned ??= unknownVersion(name);
+      }
       if (isFromWeb(mapped ?? name)) fromWeb.set(mapped ?? name, at);
       if (target === undefined) continue;
       file.imported.add(target);
@@ -173,6 +192,9 @@ export function readModuleGraph(
     Array.from(fromWeb, ([target, importer]) => webPins(target, importer)),
     url,
   );
+  // A program may import this package by its path. Its computed imports load only what tasks ask for.
+  const ofProgram = reach(url, (at) => isOwnEntry(at) ? [] : files.get(at)?.imported ?? [], files);
+  const unpinned = ofProgram.values().map((at) => files.get(at)?.unpinned).find(Boolean);
   return {
     files: versionsOf(files),
     imports,
@@ -181,7 +203,13 @@ export function readModuleGraph(
     ...texts && runtime.compile === undefined && { typescript: true },
     ...present.some(([, { scanned }]) => scanned.seesLocation) && { sees_location: true },
     ...pinned,
+    ...unpinned === undefined ? unpinnedOnWeb(pinned) : { unpinned },
   };
+}
+
+function unpinnedOnWeb({ web }: Pick<ModuleGraph, "web">): Pick<ModuleGraph, "unpinned"> {
+  const url = web && unpinnedRoot(web);
+  return url === undefined ? {} : { unpinned: unknownVersion(url) };
 }
 
 /** Returns what fixes the versions of the packages among `targets`, and of remote modules. */
@@ -271,7 +299,7 @@ function importsOf(text: string, url: string): Imports {
   if (program === undefined) {
     // Guess the imports. The file has JSX, or a syntax error that the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);
-    return { names, required: guessRequired(text), areSure: false };
+    return { names, required: guessRequired(text), areSure: false, hasComputed: COMPUTED.test(text) };
   }
   const nodes = nodesIn(program);
   const { sure, likely } = requiredIn(nodes);
@@ -284,7 +312,13 @@ function importsOf(text: string, url: string): Imports {
   if (hasComputed) warnOfComputed(url);
   const required = [...sure, ...likely].flatMap((node) => stringOf(node) ?? []);
   hasComputed ||= required.length < sure.length + likely.length;
-  return { names, required, areSure: true, hasComputed };
+  return {
+    names,
+    required,
+    areSure: true,
+    hasComputed,
+    requiredPackage: firstRequired(sure, isRequiredPath),
+  };
 }
 
 /** Yields the local files that a CommonJS module requires. The specifiers may lack an extension. */

@@ -158,6 +158,27 @@ Deno.test("readModuleGraph warns once about a computed import specifier", async 
   assertStringIncludes(lines[0] ?? "", `"${files.url("a.ts")}" computes the name of a module`);
 });
 
+Deno.test("readModuleGraph says why a module's imports are not pinned", async () => {
+  const cases: readonly (readonly [name: string, text: string, why: string])[] = [
+    ["a.ts", "export const load = (name: string) => import(name);", "computes the name"],
+    ["a.tsx", "export const view = (name: string) => <b>{import(name)}</b>;", "computes the name"],
+    ["a.tsx", `export const view = () => <b>{import("node:fs")}</b>;`, ""],
+    ["a.cjs", `require("fs"); require("left-pad");`, `"left-pad" is unknown`],
+    ["a.ts", `import "unmapped";`, `"unmapped" is unknown`],
+    ["a.ts", `import "https://example.invalid/mod.ts";`, `mod.ts" is unknown`],
+    ["a.ts", `import "https://example.invalid/1.2.3/mod.ts"; import "fs";`, ""],
+    ["a.ts", `import "${new URL("../../../task.ts", import.meta.url)}";`, ""],
+  ];
+  await captureLog(async () => {
+    for (const [name, text, why] of cases) {
+      await using files = await write({ [name]: text });
+      const unpinned = readModuleGraph(files.url(name))?.unpinned;
+      if (why === "") assertEquals(unpinned, undefined, text);
+      else assertStringIncludes(unpinned ?? "", why, text);
+    }
+  });
+});
+
 Deno.test("readModuleGraph follows require calls under any alias", async () => {
   await using files = await write({ "data.json": "1", "read.json": "1" });
   const path = new URL(files.url("data.json")).pathname;

@@ -10,7 +10,7 @@ import { SourceMap } from "node:module";
 import { basename, isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { tryResolveHere } from "../../../runtime/modules/import_module.ts";
-import { IS_BUNDLED, PACKAGE } from "../../../runtime/modules/package_files.ts";
+import { IS_BUNDLED, isOwnEntry, PACKAGE } from "../../../runtime/modules/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../../internal/v8/raw_stacks.ts";
 import {
   type Position,
@@ -316,11 +316,6 @@ export function* occurrencesOf(text: string, files: readonly string[]): Generato
   for (const [url, source] of localTexts(files, resolveOrSkip, (url) => !isOwnFile(url)).take(FILES_MAX)) {
     yield* findIn(url, source, text, words);
   }
-}
-
-/** Whether a URL is an entry point of this package, of which each worker has its own copy. */
-export function isOwnEntry(url: string): boolean {
-  return url.startsWith(PACKAGE.href) && !url.includes("/", PACKAGE.href.length);
 }
 
 /** Whether a URL is a module of this package that a program may import or be called by. */

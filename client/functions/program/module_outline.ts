@@ -5,7 +5,7 @@
 
 import type { AnyNode, Program } from "acorn";
 import { type Binding, namesInPattern, resolveBindings } from "../../../analysis/functions/free_variables.ts";
-import { isOwnEntry } from "./call_sites.ts";
+import { isOwnEntry } from "../../../runtime/modules/package_files.ts";
 import { type ProgramFile, programFile } from "./program_files.ts";
 import { resolveInProgram } from "../modules/program_imports.ts";
 import {

@@ -7,7 +7,7 @@
 import type { AnyNode } from "acorn";
 import { findCommandLine } from "../../../analysis/functions/command_line.ts";
 import { packageName } from "../../../runtime/modules/package_versions.ts";
-import { isOwnEntry } from "../program/call_sites.ts";
+import { isOwnEntry } from "../../../runtime/modules/package_files.ts";
 import { type External, isProgramFile, outlineOf } from "../program/module_outline.ts";
 import { Cell, deepContentsOf, keep, note, PRIMITIVE, Runner, type Step, Value } from "./abstract_heap.ts";
 import {

@@ -12,7 +12,7 @@ import { hasStatics } from "../bodies/changed_classes.ts";
 import { type ExportSearch, findExport, noteErrorClassesOf } from "./exported_functions.ts";
 import { FunctionSourceError, refusal, refuse } from "../common/function_refusals.ts";
 import { adviceFor } from "../modules/package_versions.ts";
-import { isOwnEntry } from "../program/call_sites.ts";
+import { isOwnEntry } from "../../../runtime/modules/package_files.ts";
 import {
   isCode,
   isExternal,

@@ -30,6 +30,7 @@ import {
 import type { CachedBody } from "../../../../protocol/messages/functions/cached_tasks.ts";
 import { PREVIEW } from "../../../../protocol/messages/functions/input_preview.ts";
 import type { CachedTasks } from "../cache/cached_tasks.ts";
+import { importCache } from "../cache/import_cache.ts";
 import { setHooks } from "../modules/module_versions.ts";
 import { callingProgram, type Program } from "../programs/program.ts";
 import { currentTask } from "../../current_task.ts";
@@ -213,9 +214,6 @@ function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunc
   inputUses.set(fn, useOfChain(steps.map(inputUseOfFunction)));
   return fn;
 }
-
-/** Loads the code of caches on demand, because most threads never need it. */
-const importCache = () => import("../cache/cached_tasks.ts");
 
 function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunction {
   const { folder, bodies, rows, skipped } = fields;

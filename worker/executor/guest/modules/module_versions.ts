@@ -23,6 +23,7 @@ import { requireByVersion, type VersionedFile } from "./versioned_require.ts";
 import { redirectedImport, redirectRequire } from "./package_checks.ts";
 import { NO_PACKAGES, pinOf, preparePackage, resolvePackage } from "./package_pins.ts";
 import { checkImport, noteImport, noteLoad, type WebPins } from "./remote_module_hashes.ts";
+import { independentOfPackage } from "./source_imports.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/modules/module_graph.ts`. */
@@ -146,7 +147,7 @@ export function setHooks(): void {
   setImportHooks({
     resolve: (name, context, next) => {
       stopDownloader(context.parentURL ?? "");
-      const found = resolveVersion(name, context, next);
+      const found = resolveVersion(independentOfPackage(name, context.parentURL ?? ""), context, next);
       if (found.url.startsWith("node:") && !isBuiltin(found.url)) {
         throw new TypeError(`No such built-in module: ${found.url}`); // with hooks, Deno makes an empty one
       }
