@@ -15,7 +15,7 @@ export const POOL_PROGRAM: URL = new URL("pool_program.ts", import.meta.url);
 export function hasKey(memory: Buffer, pem: string): boolean {
   const [block] = readPem(pem);
   assert(block !== undefined);
-  return memory.includes(block.content) || memory.includes(pem.split("\n")[2] ?? "");
+  return memory.includes(Buffer.from(block.content)) || memory.includes(pem.split("\n")[2] ?? "");
 }
 
 /**
