@@ -43,11 +43,12 @@ export async function finishActorCalls(session: Session, cancel: AbortSignal): P
 }
 
 /**
- * Waits for pending work, for at most `PENDING_WORK_MS`, or until `cancel` is aborted.
+ * Waits for pending work for `PENDING_WORK_MS`, or until `cancel` is aborted. An answer that is due then gets
+ * the rest of its own time, because only that shows whether another write follows.
  *
  * @param work What is pending now.
  * @param look Returns what is pending by then.
- * @returns An error message, if a write is still pending.
+ * @returns An error message, if a write is still pending, or a connection still exchanges data.
  */
 export async function finishPendingWork(
   clock: Clock,
@@ -62,14 +63,14 @@ export async function finishPendingWork(
     clock,
     describe: () => "work that tasks did not await",
     ended: async (signal) => {
-      while (work !== null && clock.now() < end) {
+      while (work !== null && clock.now() < end + (work.kind === "answer" ? PENDING_WORK_MS : 0)) {
         await clock.sleep(POLL_MS, signal);
         work = await look(signal);
       }
     },
     known: () => ({ count: 1, names: work === null ? [] : [work.description] }),
   }, cancel);
-  if (cancel.aborted || work?.kind !== "write") return undefined;
+  if (cancel.aborted || work === null || !/^(?:write|answer)$/.test(work.kind)) return undefined;
   return lostWriteText(
     `${work.description} had not finished after closing had waited ${PENDING_WORK_MS / 1000} s`,
   );

@@ -222,3 +222,49 @@ Deno.test("Client.close rejects for a write that ended with its thread or worker
   await worker.close();
   await assertLost(cluster.client.close(), /function "upload" .* was cut off, because its worker left/);
 });
+
+Deno.test("Client.close waits for slow answers, and rejects only if a connection is still in use", async () => {
+  const rows = new Map<string, number>();
+  // The first letter of a row says how to answer. The server sends no greeting.
+  const delays: Record<string, number> = { s: 1500, e: 700, l: 100 };
+  await using stack = new AsyncDisposableStack();
+  const server = stack.use(createServer((socket) => {
+    stack.defer(() => void socket.destroy());
+    socket.on("error", () => {}).on("data", (bytes) => {
+      const name = String(bytes);
+      const store = () => rows.set(name, (rows.get(name) ?? 0) + 1);
+      const delay = name === "last" && rows.has(name) ? undefined : delays[name.charAt(0)];
+      if (delay === undefined) return void store();
+      const timer = setTimeout(() => (store(), socket.write("ok")), delay);
+      stack.defer(() => clearTimeout(timer));
+    });
+  }));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as { port: number };
+  const insert = async (port: number, row: string, count: number, closes = false) => {
+    const socket = (await import("node:net")).connect(port, "127.0.0.1").on("error", () => {});
+    await new Promise((resolve) => socket.once("connect", resolve));
+    if (closes) return void await new Promise<void>((resolve) => socket.end(row, resolve));
+    void (async () => {
+      for (let i = 0; i < count; i++) await new Promise((resolve) => socket.once("data", resolve).write(row));
+    })();
+  };
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const closeAfter = async (row: string, count: number, closes = false) => {
+    const client = await cluster.connect();
+    await client.submit(insert, port, row, count, closes).result();
+    await client.close();
+  };
+  {
+    using log = new LogWatch();
+    await closeAfter("closed", 1, true);
+    assertEquals(log.lines.filter((line) => line.includes("Closing waits")), []);
+  }
+  await Promise.all([
+    closeAfter("slow", 3),
+    closeAfter("published", 1), // never answered
+    closeAfter("last", 2), // the second is never answered
+    assertLost(closeAfter("endless", Infinity), /a write to a socket of function "insert"/),
+  ]);
+  assertEquals(["slow", "published", "last"].map((name) => rows.get(name)), [3, 1, 2]);
+});

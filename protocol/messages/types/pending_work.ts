@@ -15,9 +15,9 @@ export const DESCRIPTION_MAX = 1000;
 
 /**
  * The kinds of pending work, by rising importance. All are waited for, because a write may follow, but only
- * an unfinished write is an error.
+ * an unfinished write is an error. `answer` is the wait for the answer to a write that was sent.
  */
-const KINDS = ["timer", "read", "write"] as const;
+const KINDS = ["timer", "read", "answer", "write"] as const;
 
 /** A kind of pending work. */
 export type WorkKind = typeof KINDS[number];

@@ -6,27 +6,22 @@ import type { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import process from "node:process";
 import type { WorkKind } from "../../../../protocol/messages/types/pending_work.ts";
-import type { StateOf, WorkTracker } from "./work_tracker.ts";
+import { type ConnectionState, Conversation } from "./conversation.ts";
+import type { WorkTracker } from "./work_tracker.ts";
 
 /** Matches the names of the file functions that change nothing. */
 const READS = /^(?:read|[fl]?stat|real[Pp]ath|access|exists|opendir|glob|seek)/;
 /** Matches the HTTP methods that change nothing. */
 const SAFE_METHODS = /^(?:GET|HEAD|OPTIONS)$/i;
-/**
- * Milliseconds for which a connection counts as busy after a write that its peer has not answered. A database
- * client sends its next statement only after that answer, but other protocols never answer.
- */
-const ANSWER_MS = 1000;
 
 const { apply, get, getOwnPropertyDescriptor, getPrototypeOf, defineProperty } = Reflect;
-const now = performance.now.bind(performance);
 
 type Call = (...args: unknown[]) => unknown;
 
 /** Replaces a method, if it exists. `around` gets a function that makes the original call. */
 function wrap<This extends object>(
   owner: This,
-  key: string,
+  key: PropertyKey,
   around: (call: () => unknown, self: This, args: unknown[]) => unknown,
 ): void {
   const original: unknown = get(owner, key);
@@ -52,13 +47,31 @@ function kindOfRequest(method: unknown = "GET"): WorkKind {
   return typeof method === "string" && SAFE_METHODS.test(method) ? "read" : "write";
 }
 
+/** Size of the chunks of a connection's `readable`, in bytes; as in Deno's own. */
+const CHUNK_BYTES = 64 * 1024;
+
+/** What the wrappers have seen of one of Deno's connections. */
+interface ConnUse {
+  reads: number;
+  isClosed: boolean;
+  readable?: ReadableStream<Uint8Array>;
+}
+
+/** A stream that writes to a file or a connection. */
+interface Sink {
+  readonly name: string;
+  readonly conn: Deno.Conn | undefined;
+}
+
 /** The wrappers of one thread. */
 class IoWatcher {
   readonly #tracker: WorkTracker;
   /** The objects whose methods are wrapped on first use. */
   readonly #wrapped = new WeakSet<object>();
-  /** The names of the streams that write to files and connections. */
-  readonly #sinks = new WeakMap<object, string>();
+  /** By stream, and by its writers. */
+  readonly #sinks = new WeakMap<object, Sink>();
+  readonly #conversations = new WeakMap<object, Conversation>();
+  readonly #conns = new WeakMap<object, ConnUse>();
 
   constructor(tracker: WorkTracker) {
     this.#tracker = tracker;
@@ -85,8 +98,15 @@ class IoWatcher {
     }
     this.#watchStreams();
     wrap(WebSocket.prototype, "send", (call, socket) => {
-      const isSending = () => socket.readyState !== socket.CLOSED && socket.bufferedAmount > 0;
-      this.#tracker.add("WebSocket.send", () => isSending() ? "write" : "done");
+      this.#noteWrite(socket, "WebSocket.send", () => {
+        let messages = 0;
+        socket.addEventListener("message", () => messages++);
+        return {
+          received: () => messages,
+          isSending: () => socket.readyState !== socket.CLOSED && socket.bufferedAmount > 0,
+          isClosed: () => socket.readyState !== socket.OPEN,
+        };
+      });
       return call();
     });
   }
@@ -123,13 +143,19 @@ class IoWatcher {
 
   /** Diagnostics channels announce the first use, because loading `node:net` and `node:http` is slow. */
   watchNodeNetwork(): void {
-    subscribe("net.client.socket", () => {
+    const dialled = new WeakSet<Socket>();
+    subscribe("net.client.socket", (message) => {
+      dialled.add((message as { readonly socket: Socket }).socket);
       this.#once(process.getBuiltinModule("node:net").Socket.prototype, (prototype) => {
         for (const key of ["write", "end"]) {
           wrap(prototype, key, (call, socket: Socket) => {
-            const answer = untilAnswered(() => socket.bytesRead);
-            const stateOf = () => socket.destroyed ? "done" : socket.writableLength > 0 ? "write" : answer();
-            this.#tracker.add("a write to a socket", stateOf);
+            // A pipe, or the server's end of a connection, gets no answers. TLS may wrap a dialled socket.
+            const isClient = () => dialled.has(socket) || ("encrypted" in socket && !get(socket, "server"));
+            this.#noteWrite(socket, "a write to a socket", () => ({
+              received: () => socket.bytesRead,
+              isSending: () => !socket.destroyed && socket.writableLength > 0,
+              isClosed: () => !socket.writable || !isClient(),
+            }));
             return call();
           });
         }
@@ -169,54 +195,115 @@ class IoWatcher {
     wrapMethods(owner);
   }
 
+  #noteWrite(connection: object, name: string, stateOf: () => ConnectionState): void {
+    this.#conversations.getOrInsertComputed(
+      connection,
+      () => new Conversation(this.#tracker, name, stateOf()),
+    )
+      .noteWrite();
+  }
+
+  #useOf(conn: object): ConnUse {
+    return this.#conns.getOrInsertComputed(conn, () => ({ reads: 0, isClosed: false }));
+  }
+
+  #noteConnWrite(conn: object): void {
+    const use = this.#useOf(conn);
+    this.#noteWrite(conn, "a write to a connection", () => ({
+      received: () => use.reads,
+      isSending: () => false, // the promise of the write is tracked
+      isClosed: () => use.isClosed,
+    }));
+  }
+
   /** Wraps the base class of Deno's connections, which only an instance reveals. */
   #watchConnections(conn: object): void {
     let base = conn;
     while (!Object.hasOwn(base, "write")) base = getPrototypeOf(base) as object;
     this.#once(base, (prototype) => {
-      const reads = new WeakMap<object, number>();
-      wrap(prototype, "read", (call, self) => {
-        return (call() as Promise<unknown>).finally(() => reads.set(self, (reads.get(self) ?? 0) + 1));
-      });
+      wrap(
+        prototype,
+        "read",
+        (call, self) => (call() as Promise<unknown>).finally(() => this.#useOf(self).reads++),
+      );
       wrap(prototype, "write", (call, self) => {
-        this.#tracker.add("a write to a connection", untilAnswered(() => reads.get(self) ?? 0));
+        this.#noteConnWrite(self);
         return this.#track("a write to a connection", "write", call);
+      });
+      for (const key of ["close", "closeWrite", Symbol.dispose]) {
+        wrap(prototype, key, (call, self) => (this.#useOf(self).isClosed = true, call()));
+      }
+      const useOf = (conn: object) => this.#useOf(conn);
+      defineProperty(prototype, "readable", {
+        get(this: Deno.Conn): ReadableStream<Uint8Array> {
+          return useOf(this).readable ??= readableOf(this);
+        },
       });
       this.#watchWritable(prototype, "a connection");
     });
   }
 
   /** Tracks the writes through the `writable` streams of a class, which bypass its method `write`. */
-  #watchWritable(prototype: object, target: string): void {
+  #watchWritable(prototype: object, target: "a file" | "a connection"): void {
     const original = getOwnPropertyDescriptor(prototype, "writable");
     const sinks = this.#sinks;
     defineProperty(prototype, "writable", {
       ...original,
-      get(this: object): object {
+      get(this: Deno.Conn): object {
         const stream: object = original?.get?.call(this);
-        sinks.set(stream, `a write to ${target}`);
+        sinks.set(stream, { name: `a write to ${target}`, conn: target === "a file" ? undefined : this });
         return stream;
       },
     });
   }
 
   #watchStreams(): void {
-    wrap(ReadableStream.prototype, "pipeTo", (call, _, [sink]) => this.#trackIfSink(sink, call));
-    wrap(WritableStream.prototype, "close", (call, sink) => this.#trackIfSink(sink, call));
-    wrap(WritableStream.prototype, "getWriter", (call, sink) => {
-      const [writer, name] = [call() as object, this.#sinks.get(sink)];
-      if (name !== undefined) this.#sinks.set(writer, name);
+    wrap(ReadableStream.prototype, "pipeTo", (call, _, [sink]) => this.#trackIfSink(sink, "pipeTo", call));
+    wrap(WritableStream.prototype, "close", (call, sink) => this.#trackIfSink(sink, "close", call));
+    wrap(WritableStream.prototype, "getWriter", (call, stream) => {
+      const [writer, sink] = [call() as object, this.#sinks.get(stream)];
+      if (sink !== undefined) this.#sinks.set(writer, sink);
       return writer;
     });
     for (const key of ["write", "close"]) {
-      wrap(WritableStreamDefaultWriter.prototype, key, (call, writer) => this.#trackIfSink(writer, call));
+      wrap(
+        WritableStreamDefaultWriter.prototype,
+        key,
+        (call, writer) => this.#trackIfSink(writer, key, call),
+      );
     }
   }
 
-  #trackIfSink(sink: unknown, call: () => unknown): unknown {
-    const name = this.#sinks.get(sink as object);
-    return name === undefined ? call() : this.#track(name, "write", call);
+  #trackIfSink(stream: unknown, method: string, call: () => unknown): unknown {
+    const sink = this.#sinks.get(stream as object);
+    if (sink === undefined) return call();
+    if (sink.conn !== undefined && method === "write") this.#noteConnWrite(sink.conn);
+    if (sink.conn !== undefined && method === "close") this.#useOf(sink.conn).isClosed = true;
+    return this.#track(sink.name, "write", call);
   }
+}
+
+/** Like Deno's `readable`, which closes its connection at the end, but bypasses the method `read`. */
+function readableOf(conn: Deno.Conn): ReadableStream<Uint8Array> {
+  const close = () => conn[Symbol.dispose]();
+  return new ReadableStream({
+    type: "bytes",
+    autoAllocateChunkSize: CHUNK_BYTES,
+    cancel: close,
+    async pull(controller) {
+      const request = controller.byobRequest as ReadableStreamBYOBRequest;
+      const { buffer, byteOffset, byteLength } = request.view as ArrayBufferView;
+      const count = await conn.read(new Uint8Array(buffer, byteOffset, byteLength)).catch((error) => {
+        close();
+        throw error;
+      });
+      if (count === null) {
+        close();
+        controller.close();
+      }
+      request.respond(count ?? 0);
+    },
+  });
 }
 
 function callOrEnd(call: () => unknown, end: () => void): unknown {
@@ -226,12 +313,6 @@ function callOrEnd(call: () => unknown, end: () => void): unknown {
     end();
     throw error;
   }
-}
-
-/** Returns the state of a write's answer. A peer that has never sent anything is not expected to answer. */
-function untilAnswered(received: () => number): StateOf {
-  const [before, until] = [received(), now() + ANSWER_MS];
-  return () => before > 0 && received() === before && now() < until ? "read" : "done";
 }
 
 /** Makes `tracker` see the file and network operations of this thread. Call it once, before any task runs. */

@@ -77,6 +77,9 @@ export class WorkTracker {
   readonly #waitedFor = new WeakSet<TaskRun>();
   /** The names of the writes that have failed, by their errors. */
   readonly #failures = new WeakMap<object, string>();
+  /** Intervals and unref'd timers of tasks. Nothing waits for them. */
+  #lingering: Timer[] = [];
+  #lingeringMax = PRUNE_MIN;
   #isPolling = false;
 
   /** @param origin Returns the task that started the calling code, even if that task has ended. */
@@ -85,14 +88,24 @@ export class WorkTracker {
     this.#post = post;
   }
 
-  /** Tracks an operation of the calling task. It is first checked when that task has ended. */
-  add(name: string, stateOf: StateOf): void {
+  /** Whether ended tasks have left operations or timers that may still run their code. */
+  get hasLeftovers(): boolean {
+    const isOpen = ({ stateOf }: Operation) => stateOf() !== "done";
+    return this.#unchecked.some(isOpen) || this.#leftover.some(isOpen) ||
+      this.#lingering.some((timer) => !timer._destroyed);
+  }
+
+  /**
+   * Tracks an operation of the calling task. It is first checked when that task has ended. Returns false for
+   * one that is not tracked, because no task has started it.
+   */
+  add(name: string, stateOf: StateOf): boolean {
     const run = this.#origin();
-    if (run === undefined || run.program.id === NO_PROGRAM || this.#background.getStore()) return;
+    if (run === undefined || run.program.id === NO_PROGRAM || this.#background.getStore()) return false;
     const operation = { name, run, stateOf };
     if (run.isEnded) {
       if (this.#unchecked.push(operation) === 1) void this.#flushSoon();
-      return;
+      return true;
     }
     let own = this.#ofRunning.get(run);
     if (own === undefined) this.#ofRunning.set(run, own = { operations: [], pruneAt: PRUNE_MIN });
@@ -101,6 +114,7 @@ export class WorkTracker {
       own.pruneAt = Math.max(2 * own.operations.length, PRUNE_MIN);
     }
     own.operations.push(operation);
+    return true;
   }
 
   /** Tracks an operation until the returned function is called, with the operation's error if it failed. */
@@ -120,16 +134,24 @@ export class WorkTracker {
     const timer = given as Timer;
     const countsFrom = now() + (timer._idleTimeout ?? 0) - PENDING_WORK_MS;
     const isBackground = () => Boolean(timer._repeat) || !timer.hasRef();
-    this.add(
-      "a timer",
-      () => timer._destroyed || isBackground() ? "done" : now() < countsFrom ? "later" : "timer",
-    );
+    this.add("a timer", () => {
+      if (timer._destroyed) return "done";
+      if (!isBackground()) return now() < countsFrom ? "later" : "timer";
+      this.#noteLingering(timer);
+      return "done";
+    });
     if (timer._idleTimeout === undefined) return undefined; // an immediate has lost its ref when it runs
     const background = this.#background;
     return function (this: unknown, ...args) {
       const call = () => callback.apply(this, args);
       return isBackground() ? background.run(true, call) : call();
     };
+  }
+
+  #noteLingering(timer: Timer): void {
+    if (this.#lingering.push(timer) < this.#lingeringMax) return;
+    this.#lingering = this.#lingering.filter((one) => !one._destroyed);
+    this.#lingeringMax = Math.max(2 * this.#lingering.length, PRUNE_MIN);
   }
 
   /** Records that a task was stopped. Call it before {@linkcode noteEnded}. */
