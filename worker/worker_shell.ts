@@ -241,7 +241,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#actors = new Actors({
       clock: platform.clock,
       start: resources.startThreads,
-      programs: executor.programs,
       ownThreads: resources.settings.actorThreads ?? defaultActorThreads(executor, resources.memory?.limit),
       onOutcome: (outcome) => this.driver.onOutcomes([outcome]),
       onLost: (key) => this.driver.lose(key),

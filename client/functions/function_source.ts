@@ -3,6 +3,7 @@
  * adds the values of outer variables.
  */
 
+import { localTimeZone } from "../../internal/time_zone.ts";
 import { CALL_VALUES, type CallValues } from "../../protocol/messages/functions/call_values.ts";
 import { variantsBy } from "./common/body_hash.ts";
 import { type Later, shareSite } from "./program/call_sites.ts";
@@ -37,7 +38,19 @@ export function functionBody(
   const count = classCount();
   const body = ownBody(fn, functionBody, later, isForOneTask);
   if (!isPlaceholder(fn) || closures.has(fn)) registerReturned(fn, (body.code ?? body).body);
-  return classCount() > count ? functionBody(fn, later, isForOneTask) : withEnvironment(withClasses(body));
+  if (classCount() > count) return functionBody(fn, later, isForOneTask);
+  return withTimeZone(withEnvironment(withClasses(body)));
+}
+
+const inZone = variantsBy((zone: string) => ({ time_zone: zone }));
+
+/** Adds this program's time zone, unless that is UTC. It is thus part of the keys of pure tasks. */
+function withTimeZone(plain: NamedFunctionBody): NamedFunctionBody { // hot: per task
+  const zone = localTimeZone();
+  if (zone === "UTC") return plain;
+  const made = { ...inZone(plain, zone), code: plain.code ?? plain };
+  shareSite(made.hash, plain.hash);
+  return made;
 }
 
 // The allow-list for shared inputs assumes that every method is a built-in, which no longer holds.

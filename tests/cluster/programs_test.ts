@@ -1,6 +1,7 @@
 /** What a program's tasks leave in a thread or process, and which other programs can see it. */
 
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
+import process from "node:process";
 import { pathToFileURL } from "node:url";
 import {
   Client,
@@ -11,6 +12,7 @@ import {
   workerClient,
   type WorkerOptions,
 } from "../../mod.ts";
+import { from } from "../../bag.ts";
 import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 import { JournaledCluster } from "../support/clusters/journaled_cluster.ts";
 import { Folder } from "../support/files/files.ts";
@@ -36,6 +38,11 @@ async function seenLater(name: string | undefined, isBefore: boolean): Promise<(
   await client.event("go").wait();
   if (!isBefore) replace();
   return [await (await fetch("data:,real")).text(), Deno.env.get("PROGRAMS_TEST")];
+}
+
+/** Names the thread and process, and leaves nothing in them. */
+async function where(): Promise<string> {
+  return `${Deno.pid} ${(await import("node:worker_threads")).threadId}`;
 }
 
 /** Returns a variable as each kind of child process sees it. */
@@ -147,9 +154,7 @@ for (const executor of ["threads", "processes"] as const) {
       await import(url);
       return [Deno.env.get("IMPORTED"), Deno.inspect(1)];
     };
-    const isPlain = () => "value" in (Object.getOwnPropertyDescriptor(globalThis, "fetch") ?? {});
     assertEquals(await cluster.client.submit(load, setup).result(), ["yes", "yes"]);
-    assert(await cluster.client.submit(isPlain).result(), "a single program has accessors for globals");
     assertEquals(await (await cluster.connect()).submit(load, url("other.js", "")).result(), [
       undefined,
       "1",
@@ -168,26 +173,76 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await (await cluster.connect()).submit(seen).result(), UNTOUCHED);
   });
 
-  Deno.test(`A thread in use drops the globals of a program that has left, in ${executor}`, async () => {
+  Deno.test(`Programs that overlap each have their own packages and added globals, in ${executor}`, async () => {
     await using cluster = await oneThread({ executor });
-    await cluster.client.submit(realm).result();
-    const ann = await cluster.connect();
-    await ann.submit(() => {
-      globalThis.fetch = () => Promise.resolve(new Response());
-      Reflect.set(globalThis, "mocked", new WeakRef(fetch));
-    }).result();
-    const isKept = async () => {
-      (await import("node:v8")).setFlagsFromString("--expose-gc");
-      (await import("node:vm")).runInNewContext("gc")();
-      return Reflect.get(globalThis, "mocked").deref() !== undefined;
+    const [ann, bob] = [cluster.client, await cluster.connect()];
+    const leavers = {
+      package: async (name: string) => {
+        const fc = await import(["npm:fast-check", "5.0.1"].join("@"));
+        if (fc.readConfigureGlobal().examples === undefined) fc.configureGlobal({ examples: [name] });
+        return fc.readConfigureGlobal().examples?.[0];
+      },
+      global: (name: string) => (globalThis as { db?: string }).db ??= name,
+      symbol: (name: string) => (globalThis as Record<symbol, string>)[Symbol.for("db")] ??= name,
+      builtIn: (name: string) => (Math as { db?: string }).db ??= name,
+      ownProperty: function remember(name: string): string {
+        return remember.prototype.db ??= name;
+      },
     };
-    assert(await cluster.client.submit(isKept).result());
-    await ann.close();
-    let isFreed = false;
-    for (let i = 0; i < 20 && !isFreed; i++) {
-      isFreed = !await (await cluster.connect()).submit(isKept).result();
+    for (const leave of Object.values(leavers)) {
+      await using first = await cluster.connect();
+      await using second = await cluster.connect();
+      const turns = [[first, "ann"], [second, "bob"], [first, "later"], [second, "later"]] as const;
+      const got = [];
+      for (const [client, name] of turns) got.push(await client.submit(leave, name).result());
+      assertEquals(got, ["ann", "bob", "ann", "bob"], String(leave));
     }
-    assert(isFreed);
+    const both = [ann, bob].map((client, i) => client.map(leavers.global, Array(200).fill(`${i}`)));
+    const results = await Promise.all([ann.gather(both[0] ?? []), bob.gather(both[1] ?? [])]);
+    assertEquals(results.map((all) => [...new Set(all)]), [["0"], ["1"]]);
+  });
+
+  Deno.test(`Tasks that are only source take turns, unless one leaves a timer, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const [ann, bob] = [cluster.client, await cluster.connect()];
+    const first = await ann.submit(where).result();
+    await ann.submit(async () => await (await fetch("data:,a")).text() + process.pid + new Date()).result();
+    await from(ann, [1, 2]).map((n) => n * 2).toArray();
+    assertEquals(await bob.submit(where).result(), first);
+    assertEquals(await ann.submit(where).result(), first);
+    await ann.submit(() => void setInterval(() => {}, 1000)).result();
+    assertNotEquals(await bob.submit(where).result(), first);
+    assertEquals(await ann.submit(where).result(), first);
+  });
+
+  Deno.test(`A Bag's function counts as its program's, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const remember = (name: string) => (globalThis as { db?: string }).db ??= name;
+    assertEquals(await from(cluster.client, ["ann"]).map(remember).toArray(), ["ann"]);
+    assertEquals(await from(await cluster.connect(), ["bob"]).map(remember).toArray(), ["bob"]);
+  });
+
+  Deno.test(`Tasks of two programs overlap only in different ${executor}, within the slots`, async () => {
+    await using cluster = await oneThread({ executor, tasksPerThread: 2 });
+    const held: (() => void)[] = [];
+    let [most, count] = [0, 0];
+    // Answers when both slots are taken, so that the tasks must overlap.
+    await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async () => {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      most = Math.max(most, held.push(resolve));
+      if (++count === 6) held.splice(0).forEach((release) => release());
+      else if (held.length === 2) held.shift()?.();
+      return await promise.then(() => new Response());
+    });
+    const call = async (url: string) => (await (await fetch(url)).text(), await where());
+    const url = `http://127.0.0.1:${server.addr.port}`;
+    const [ann, bob] = [cluster.client, await cluster.connect()];
+    const first = ann.submit(call, url);
+    await pollUntil(() => held.length === 1);
+    const bobs = bob.gather(bob.map(call, [url, url, url]));
+    const anns = await ann.gather([first, ...ann.map(call, [url, url])]);
+    assertEquals([most, count], [2, 6]);
+    assert(!(await bobs).includes(anns[0] as string), "a task ran beside that of another program");
   });
 
   Deno.test(`A waiting task keeps its globals while another program's run, in ${executor}`, async () => {
@@ -293,7 +348,7 @@ for (const executor of ["threads", "processes"] as const) {
   });
 }
 
-Deno.test("Actors that share a thread keep their programs apart", async () => {
+Deno.test("Only actors of one program share a thread", async () => {
   await using cluster = await oneThread({
     config: new Config().with({ "distributed.worker.actor-threads": 0 }),
   });
@@ -308,7 +363,8 @@ Deno.test("Actors that share a thread keep their programs apart", async () => {
   const [anns, bobs] = [await ann.actor(make, "ann"), await bob.actor(make)];
   assertEquals([await bobs.fetched(), await anns.fetched()], ["real", "ann"]);
   const first = await anns.realm();
-  assertEquals(await bobs.realm(), first);
+  assertNotEquals(await bobs.realm(), first);
+  assertEquals(await (await ann.actor(make)).realm(), first);
   await Promise.all([ann.close(), bob.close()]);
   assertNotEquals(await (await cluster.client.actor(make)).realm(), first);
 });
@@ -360,3 +416,21 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals((await worker())?.id, first?.id);
   });
 }
+
+Deno.test("The idle thread of one program ends when memory is short, while another program runs", async () => {
+  const options = { nWorkers: 1, threadsPerWorker: 1, processes: true, memoryLimit: "900MiB" };
+  await using cluster = await LocalCluster.start(options);
+  await using ann = await cluster.connectClient();
+  await using bob = await cluster.connectClient();
+  const keepUpTo = (mib: number) => {
+    const kept = (globalThis as { kept?: Uint8Array[] }).kept ??= [];
+    kept.push(new Uint8Array(Math.max(mib * 2 ** 20 - Deno.memoryUsage().rss, 0)).fill(1));
+  };
+  const first = await ann.submit(realm).result();
+  await ann.submit(keepUpTo, 500).result();
+  await bob.submit(realm).result();
+  assertEquals(await ann.submit(realm).result(), first);
+  await bob.submit(keepUpTo, 700).result();
+  while (await bob.submit(() => Deno.memoryUsage().rss).result() > 600 * 2 ** 20);
+  assertNotEquals(await ann.submit(realm).result(), first);
+});

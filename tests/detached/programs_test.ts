@@ -258,3 +258,22 @@ Deno.test("dask job submit", async (t) => {
     assertEquals(code, 1);
   });
 });
+
+Deno.test("A detached job and its tasks have the time zone of whoever submits it", async () => {
+  await using cluster = await JobCluster.start();
+  await cluster.startWorker([`--allow-run=${Deno.execPath()}`, "--allow-env", "--allow-sys"], [], {
+    TZ: "America/Lima",
+  });
+  cluster.write(
+    "hour.ts",
+    `import { Client } from "@dask/distributed";
+    await using client = await Client.connect();
+    const hour = () => new Date(0).getHours();
+    console.log("hours", hour(), await client.submit(hour).result());`,
+  );
+  const submissions = [["Asia/Tokyo", 9], ["XYZ+3", 21], ["UTC", 1, "--env", "TZ=Africa/Lagos"]] as const;
+  for (const [TZ, hour, ...flags] of submissions) {
+    const { stdout, stderr } = await cluster.submit(["hour.ts", "--wait", ...flags], { TZ });
+    assertStringIncludes(stdout, `hours ${hour} ${hour}`, stderr);
+  }
+});

@@ -45,7 +45,7 @@ const EFFECTS: Record<string, Record<"setUp" | "call" | "undo" | "task" | "isInt
   },
 };
 
-/** Runs a program, and returns the task's result or its refusal, and whether the effect happened only once. */
+/** Runs a program, and returns the task's result or refusal, and whether the effect happened once. */
 async function outcomeOf(
   name: string,
   statement: string,

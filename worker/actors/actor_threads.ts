@@ -1,7 +1,7 @@
 /**
  * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
- * MB and 0.1 s to start, so further actors share threads. A thread ends with its last actor, because Deno
- * can't tell whether an actor has left timers, listeners or open files in it.
+ * MB and 0.1 s to start, so further actors of one program share threads. A thread ends with its last actor,
+ * because Deno can't tell whether an actor has left timers, listeners or open files in it.
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -15,7 +15,6 @@ import { NO_PROGRAM, type ProgramId } from "../../protocol/messages/types/progra
 import { PENDING_WORK_MS } from "../../protocol/messages/types/pending_work.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/slots.ts";
-import { Programs, Tenancy } from "../executor/programs.ts";
 import { extraThreadLimit } from "../memory/thread_limit.ts";
 
 const logger = getLogger("distributed.worker");
@@ -53,8 +52,6 @@ export interface ActorThreadsParts {
       "nthreads" | "tasksPerThread" | "keepsState" | "isIrreplaceable" | "onOutcomes" | "onSecede"
     >,
   ) => Promise<Executor>;
-  /** The programs that the worker knows of. Default: none is connected. */
-  readonly programs?: Programs | undefined;
   /** Maximum number of actors with a dedicated thread. */
   readonly ownThreads: number;
   /** Called when a request that has run for `seconds` secedes: it frees its slot to wait for other tasks. */
@@ -72,7 +69,8 @@ export class ActorThread {
   readonly starting: Promise<Executor>;
   /** The executor, once it has started. */
   executor: Executor | undefined;
-  readonly #tenancy: Tenancy;
+  /** The program of all its actors. */
+  readonly #program: ProgramId;
   #actors = 0;
   /** Number of dropped actors whose calls may still be blocking the thread. */
   #orphaning = 0;
@@ -82,8 +80,8 @@ export class ActorThread {
   readonly #toMake = new StringMap<Key, readonly [ExecutionRequest, OutcomeHandler]>();
   #count = 0;
 
-  constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean, tenancy: Tenancy) {
-    this.#tenancy = tenancy;
+  constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean, program: ProgramId) {
+    this.#program = program;
     this.isShared = isShared;
     this.starting = start({
       nthreads: 1,
@@ -109,14 +107,13 @@ export class ActorThread {
   }
 
   /** Whether the thread can accept an actor with this key. */
-  takes(key: Key): boolean {
-    return !this.#tenancy.isSpent && this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 &&
+  takes(key: Key, program: ProgramId): boolean {
+    return program === this.#program && this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 &&
       !this.#has(key);
   }
 
-  /** Counts an actor of `program`. */
-  join(program: ProgramId): void {
-    this.#tenancy.add(program);
+  /** Increments the actor count. */
+  join(): void {
     this.#actors++;
   }
 
@@ -195,7 +192,6 @@ export class ActorThread {
 /** Starts and stops the threads that host actors. */
 export class ActorThreads {
   readonly #parts: ActorThreadsParts;
-  readonly #programs: Programs;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
   readonly #ending = new AsyncTaskGroup({
@@ -206,20 +202,18 @@ export class ActorThreads {
 
   constructor(parts: ActorThreadsParts) {
     this.#parts = parts;
-    this.#programs = parts.programs ?? new Programs();
   }
 
   /** Assigns a thread to the actor that `request` constructs. */
   join({ key, permissions, program = NO_PROGRAM }: ExecutionRequest): ActorThread {
-    this.#programs.note(program);
     // Permissions apply to a whole process, so an actor with its own permissions cannot share one.
     const isDedicated = permissions !== undefined || this.#own.size < this.#parts.ownThreads;
-    const thread = isDedicated ? this.#start(this.#own) : this.#toShare(key);
-    thread.join(program);
+    const thread = isDedicated ? this.#start(this.#own, program) : this.#toShare(key, program);
+    thread.join();
     return thread;
   }
 
-  #toShare(key: Key): ActorThread {
+  #toShare(key: Key, program: ProgramId): ActorThread {
     const { ownThreads } = this.#parts;
     if (!this.#hasWarned && ownThreads > 0) {
       this.#hasWarned = true;
@@ -228,11 +222,12 @@ export class ActorThreads {
           'a busy actor delays the others. "distributed.worker.actor-threads" sets the number',
       );
     }
-    return this.#shared.values().find((thread) => thread.takes(key)) ?? this.#start(this.#shared);
+    return this.#shared.values().find((thread) => thread.takes(key, program)) ??
+      this.#start(this.#shared, program);
   }
 
-  #start(among: Set<ActorThread>): ActorThread {
-    const thread = new ActorThread(this.#parts, among === this.#shared, new Tenancy(this.#programs));
+  #start(among: Set<ActorThread>, program: ProgramId): ActorThread {
+    const thread = new ActorThread(this.#parts, among === this.#shared, program);
     among.add(thread);
     thread.starting.catch(() => this.#end(thread)); // its actors report the error
     return thread;

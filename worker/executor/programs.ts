@@ -1,6 +1,6 @@
 /**
  * Decides when a thread or process must be replaced, so that a later program gets nothing that an earlier one
- * left in it. `guest/programs/` separates the programs that share one.
+ * left in it. `guest/programs/` decides whether connected programs may take turns in one.
  */
 
 import type { ProgramId } from "../../protocol/messages/types/programs.ts";
@@ -10,8 +10,6 @@ const DEPARTED_MAX = 1000;
 
 /** The programs that an executor knows of. */
 export class Programs {
-  /** Increases whenever a program arrives or leaves. */
-  changes = 0;
   /** Increases whenever a program arrives. */
   arrivals = 0;
   readonly #connected = new Set<ProgramId>();
@@ -42,7 +40,6 @@ export class Programs {
   leave(program: ProgramId): void {
     if (!this.#connected.delete(program)) return;
     this.#remember(program);
-    this.changes++;
     this.#onChange();
   }
 
@@ -63,7 +60,6 @@ export class Programs {
 
   #arrive(): void {
     this.arrivals++;
-    this.changes++;
     this.#onChange();
   }
 
@@ -74,50 +70,44 @@ export class Programs {
 }
 
 /**
- * The programs that have used one thread or process. It is spent when the last connected one leaves. One that
- * has only run the remaining tasks of departed programs is spent when another program arrives, so that those
- * tasks don't cost a thread each.
+ * The program that has last used one thread or process. That is spent when the program leaves. One that runs
+ * the remaining tasks of a departed program is spent when another program arrives, so that those tasks don't
+ * cost a thread each.
  */
 export class Tenancy {
-  /** The programs that the executor knows of. */
-  readonly programs: Programs;
-  /** The connected programs whose tasks were sent here. */
-  readonly #tenants = new Set<ProgramId>();
-  #last: ProgramId | undefined;
-  /** The count of arrivals at the first task. */
-  #arrivals = Infinity;
-  /** The count of changes for which `#isSpent` is up to date. */
-  #changes = 0;
-  #isSpent = false;
+  readonly #programs: Programs;
+  #tenant: ProgramId | undefined;
+  /** Whether the tenant was connected when it came. */
+  #wasConnected = false;
+  /** The count of arrivals when the tenant came. */
+  #arrivals = 0;
 
   constructor(programs: Programs) {
-    this.programs = programs;
+    this.#programs = programs;
   }
 
   /** Whether the thread or process has had a task. */
   get isUsed(): boolean {
-    return this.#last !== undefined;
+    return this.#tenant !== undefined;
   }
 
-  /** Whether the thread or process must take no further task. Once true, it stays true. */
-  get isSpent(): boolean { // hot: per task
-    if (this.#changes !== this.programs.changes) this.#update();
-    return this.#isSpent;
+  /** Whether the thread or process must take no further task. */
+  get isSpent(): boolean {
+    return this.#tenant !== undefined && !this.#programs.isConnected(this.#tenant) &&
+      (this.#wasConnected || this.#programs.arrivals > this.#arrivals);
   }
 
   /** Records a task of `program`, which {@linkcode Programs.note} has seen. */
-  add(program: ProgramId): void { // hot: per task
-    if (program === this.#last) return;
-    if (!this.isUsed) this.#arrivals = this.programs.arrivals;
-    this.#last = program;
-    if (this.programs.isConnected(program)) this.#tenants.add(program);
+  add(program: ProgramId): void { // hot: per batch
+    if (program === this.#tenant) return;
+    this.#tenant = program;
+    this.#wasConnected = this.#programs.isConnected(program);
+    this.#arrivals = this.#programs.arrivals;
   }
 
-  #update(): void {
-    const programs = this.programs;
-    this.#changes = programs.changes;
-    const isOutdated = this.#tenants.size > 0 || programs.arrivals > this.#arrivals;
-    for (const program of this.#tenants) if (!programs.isConnected(program)) this.#tenants.delete(program);
-    this.#isSpent ||= isOutdated && this.#tenants.size === 0;
+  /** Records that an earlier tenant has left state, so that the latest one could not move in. */
+  returnTo(owner: ProgramId): void {
+    this.#tenant = owner;
+    this.#wasConnected = true;
   }
 }

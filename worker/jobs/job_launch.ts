@@ -63,7 +63,7 @@ export async function jobRefusal(
 
 /** Downloads what the process of a job needs. Returns a function that spawns it, given the channel's port. */
 export async function prepareLaunch(
-  { cwd, env }: JobLaunch,
+  { cwd, env, time_zone }: JobLaunch,
   { sandbox, heapMib }: JobLimits,
 ): Promise<(port: number) => Deno.ChildProcess> {
   const command = await denoCommand();
@@ -82,10 +82,12 @@ export async function prepareLaunch(
       heapMib,
       isolatesStorage: sandbox !== undefined,
     };
+    const inherited = environmentWithoutCredentials();
     return spawnCommand(command, {
       args: denoArguments(options, atStart, { ownPort }),
       cwd,
-      ...environmentWithoutCredentials(),
+      ...inherited,
+      env: { ...inherited.env, ...time_zone && { TZ: time_zone } }, // the process runs only this program
       detached: true, // makes a process group, which the program's children join
       stdin: "piped",
       stdout: "piped",

@@ -9,6 +9,7 @@ import { runtime } from "../../../internal/js_runtime_compat.ts";
 import type { JobId } from "../../../protocol/messages/monitoring/jobs.ts";
 import { isVariableName, type SubmitJob } from "../../../protocol/messages/requests/detached_jobs.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
+import { localTimeZone } from "../../../internal/time_zone.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 import { durationMs, type Flags, type ParsedFlags, UsageError } from "../../flags/flags.ts";
 import { printText } from "../../program/run_as_process.ts";
@@ -58,7 +59,13 @@ export const SUBMIT: Subcommand = {
     const keep = keepSeconds(target.flags);
     const uploaded = await (await import("./upload.ts")).readProgram(path);
     const launch = { program: encodeMsgpack(uploaded), args: args.slice(dashes + 1), env, cwd: resolve(cwd) };
-    const id = await submit(target, { ...launch, name, keep, main: uploaded.main });
+    const id = await submit(target, {
+      ...launch,
+      time_zone: localTimeZone(),
+      name,
+      keep,
+      main: uploaded.main,
+    });
     if (on["wait"] !== true) return printText(`${id}\n`);
     note(`job ${id} has started; it goes on if this command is interrupted`);
     const job = await followJob(target, id);

@@ -34,6 +34,8 @@ export interface JobLaunch {
   readonly env: Readonly<Record<string, string>>;
   /** Absolute path of its working directory. */
   readonly cwd: string;
+  /** The IANA name of the submitter's time zone. Default: the worker's. */
+  readonly time_zone?: string | undefined;
 }
 
 /** Client → scheduler: runs a program on a worker. The reply is the job's id. */
@@ -85,7 +87,14 @@ function launchOf(message: RawMessage): JobLaunch {
   if (!mapOf(isString)(env) || !Object.keys(env).every(isVariableName)) {
     refuse(message, "env", "a map from names of variables to strings");
   }
-  return { program, args, env, cwd: checkString(message, "cwd") };
+  const isZone = (value: unknown): value is string => isString(value) && /^\w[\w+/-]{0,63}$/.test(value);
+  return {
+    program,
+    args,
+    env,
+    cwd: checkString(message, "cwd"),
+    time_zone: optional(message, "time_zone", isZone),
+  };
 }
 
 /** The rows of the scheduler's table. */

@@ -7,6 +7,7 @@
  *   or `rerun: false`. The latter is not withdrawn either once it has started, unless it was cancelled.
  * - A task fails for a crash only if it caused one.
  * - A task is withdrawn only on request, or if its outcome was stuck. A cancelled one gives no result.
+ * - A runner has tasks of one program in progress, and all runners together no more than there are slots.
  */
 
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
@@ -158,6 +159,12 @@ export class CheckedExecutor extends SupervisedExecutor<VirtualRunner> {
       (previous?.runner.isGivenUp || previous?.isTakenBack);
     this.#check(previous === undefined || mayRepeat, `starts "${key}" again for no reason`);
     history.run = run;
+    const isApart = run.runner.running.every(({ task }) => task.program === run.task.program);
+    this.#check(isApart, `starts "${key}" beside a task of another program`);
+    const others = this.handles.entries().flatMap(([{ isWorking }, { running }]) => isWorking ? running : [])
+      .filter(({ plan }) => plan.secedes !== true).toArray();
+    const hasSlot = others.length < this.nthreads * this.#settings.tasksPerThread;
+    this.#check(hasSlot, `starts "${key}" although all slots are taken`);
   }
 
   #noteCrash(runner: VirtualRunner, culprit: Task | undefined): void {

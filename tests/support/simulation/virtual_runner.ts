@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../../internal/async/clock.ts";
 import type { Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import { SlotState } from "../../../worker/executor/channel/slots.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../../../worker/executor/executor.ts";
 import { Tenancy } from "../../../worker/executor/programs.ts";
@@ -25,6 +26,8 @@ export interface Plan {
   readonly crashes: boolean;
   /** Whether it secedes when it starts. Default: false. */
   readonly secedes?: boolean;
+  /** Whether its runner belongs to its program afterwards. Default: false. */
+  readonly leavesState?: boolean;
   /** Code that it leaves behind: an exit, an endless loop that a closing thread stops, or a long call. */
   readonly leaves: "exit" | "loop" | "synchronous call" | undefined;
 }
@@ -64,6 +67,11 @@ export interface Run {
   stop?: number;
   /** Whether it has finished, and was taken back because its outcome was stuck. */
   isTakenBack?: boolean;
+}
+
+/** A task that did not start, because its runner belongs to another program. */
+interface Declined extends Pick<Run, "task" | "slot"> {
+  readonly owner: ProgramId;
 }
 
 /** The settings of a runner, and who checks it. */
@@ -122,7 +130,8 @@ export class VirtualRunner implements RunnerHandle {
   readonly #running = new Set<Run>();
   readonly #queue: (readonly [Task, slot: number])[] = [];
   /** Outcomes that are not reported yet. A slot alone was skipped. */
-  #buffer: (Run | number)[] = [];
+  #buffer: (Run | Declined | number)[] = [];
+  #owner: ProgramId | undefined = undefined;
   readonly #timers = new Set<() => void>();
   /** Code of a finished task that blocks the runner. */
   #blocker: Plan["leaves"] = undefined;
@@ -153,6 +162,11 @@ export class VirtualRunner implements RunnerHandle {
   /** Whether the supervisor has given it up, or it has exited. */
   get isGivenUp(): boolean {
     return this.hasExited || this.#host.runner.phase === "lost";
+  }
+
+  /** The runs that are in progress. */
+  get running(): Run[] {
+    return this.hasExited ? [] : [...this.#running];
   }
 
   /** Whether code that a task left behind blocks it, while it has tasks. */
@@ -289,8 +303,13 @@ export class VirtualRunner implements RunnerHandle {
         return;
       }
       this.#queue.shift();
-      if (this.#states[slot] === SlotState.queued) this.#begin(task, slot);
-      else this.#buffer.push(slot);
+      const owner = this.#owner ?? task.program;
+      if (this.#states[slot] !== SlotState.queued) this.#buffer.push(slot);
+      else if (owner === task.program) this.#begin(task, slot);
+      else {
+        this.#states[slot] = SlotState.withdrawn;
+        this.#buffer.push({ task, slot, owner });
+      }
     }
   }
 
@@ -300,6 +319,7 @@ export class VirtualRunner implements RunnerHandle {
     if (!plan.looksShort || keepsState) this.#flush();
     const run: Run = { task, slot, runner: this, plan, isAlone: task.isAlone, start: clock.time() };
     onStart(run);
+    if (plan.leavesState) this.#owner = task.program;
     this.#states[slot] = SlotState.begun;
     this.#runs.set(slot, run);
     this.#running.add(run);
@@ -356,13 +376,16 @@ export class VirtualRunner implements RunnerHandle {
     this.#buffer = [];
     this.#report(() => {
       const slots = batch.map((one) => typeof one === "number" ? one : one.slot);
-      this.#host.send({ op: "outcomes", slots, outcomes: batch.map((one) => this.#outcomeOf(one)) });
+      const outcomes = batch.map((one) => this.#outcomeOf(one));
+      const owner = batch.some((one) => typeof one !== "number" && "owner" in one) ? this.#owner : undefined;
+      this.#host.send({ op: "outcomes", slots, outcomes, owner });
     });
   }
 
-  #outcomeOf(run: Run | number): ExecutionOutcome | undefined {
+  #outcomeOf(run: Run | Declined | number): ExecutionOutcome | undefined {
     if (typeof run === "number" || this.#host.runner.inSlot(run.slot) !== run.task) return undefined;
     const { request, stopReason } = run.task;
+    if ("owner" in run) return { kind: "withdrawn", key: request.key, runId: request.runId };
     // The supervisor must discard this outcome.
     if (stopReason === "cancelled") return { kind: "rescheduled", key: request.key, runId: request.runId };
     return this.#settings.behaviour.outcomeOf(request, run.start, run.stop ?? run.start);

@@ -1,9 +1,11 @@
 /**
  * Drives a supervisor by lines of text, and returns its instructions as text. Runners are called `r1`, `r2`
- * and so on, in the order of their starts. A task called `a@x` has the sandbox `x`.
+ * and so on, in the order of their starts. A task called `a@x` has the sandbox `x`, and `a/ann` the program
+ * `ann`.
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import { SlotState } from "../../../worker/executor/channel/slots.ts";
 import type { ExecutionOutcome, StopReason } from "../../../worker/executor/executor.ts";
 import type {
@@ -81,6 +83,17 @@ export class SupervisorScript {
         const outcomes = words.map((key) => verb === "skips" ? undefined : outcomeOf(key));
         return [...send({ op: "outcomes", slots: words.map(slotOf), outcomes }), ...send({ op: "reported" })];
       }
+      case "declines": {
+        const keys = words.slice(0, -1);
+        const outcomes = keys.map((key) => ({ kind: "withdrawn", key }) as ExecutionOutcome);
+        const owner = field("owner")?.[0] as ProgramId;
+        return [
+          ...send({ op: "outcomes", slots: keys.map(slotOf), outcomes, owner }),
+          ...send({ op: "reported" }),
+        ];
+      }
+      case "pending-work":
+        return send({ op: verb, hasWork: !words.includes("finished") });
       case "returns":
         return send({ op: "withdrawn", slots: words.map(slotOf) });
       case "secedes":
@@ -120,11 +133,12 @@ export class SupervisorScript {
   }
 
   #task(name: string): Task {
-    const [key, sandbox] = name.split("@") as [Key, string?];
+    const [named = "", program] = name.split("/") as [string, ProgramId?];
+    const [key, sandbox] = named.split("@") as [Key, string?];
     const request = { key, runId: 1, functionHash: "f" as FunctionHash, references: [], dependencies: [] };
     const args = new Uint8Array();
     return new Task(
-      { ...request, args },
+      { ...request, args, program },
       undefined,
       sandbox === undefined ? undefined : this.#sandbox(sandbox),
     );

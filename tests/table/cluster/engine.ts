@@ -4,6 +4,8 @@ import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { loadDuckDb } from "../../../collections/table/tasks/engine/duckdb.ts";
 import { SETTINGS } from "../../../collections/table/tasks/engine/session.ts";
+import { fromRows } from "../../../table.ts";
+import { startCluster } from "../../support/clusters/cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { runToEnd } from "../../support/processes.ts";
 
@@ -58,4 +60,19 @@ Deno.test("The DuckDB of a Table casts the value of a CSV field, and not its tex
     `select id::varchar, x::integer from read_csv('${path}', columns = {id: 'BIGINT', x: 'DOUBLE'})`,
   );
   assertEquals(await result.getRows(), [["7", 2]]);
+});
+
+Deno.test("Programs take turns in a thread that has loaded DuckDB, until a function adds a global", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker({ nthreads: 1 });
+  const [ann, bob] = [cluster.client, await cluster.connect()];
+  const thread = async () => (await import("node:worker_threads")).threadId;
+  const first = await ann.submit(thread).result();
+  assertEquals(await fromRows(ann, [{ n: 1 }]).count(), 1);
+  assertEquals(await bob.submit(thread).result(), first);
+  for (const [client, name] of [[ann, "ann"], [bob, "bob"]] as const) {
+    const remember = (given: string) => (globalThis as { db?: string }).db ??= given;
+    const table = fromRows(client, [{ name }]).derive("db", "string", ["name"], remember);
+    assertEquals(await table.toArray(), [{ name, db: name }]);
+  }
 });

@@ -64,8 +64,6 @@ export const ValueField = { header: 0, uses: 1, firstPlace: 2, firstLength: 3 } 
 export interface PackedExtras {
   /** The program of this task and the following ones. Default: that of the task before, or `NO_PROGRAM`. */
   readonly program?: ProgramId;
-  /** Programs whose variables and replaced globals to drop. Earlier tasks keep them. */
-  readonly departed?: readonly ProgramId[];
   /** Number of this run; default: 1. */
   readonly attempt?: number;
   /** Restricts the skipping of a cached task; default: no restriction. */
@@ -169,6 +167,8 @@ export const OutcomeKind = {
   selfContained: 5,
   /** Like `success`, for a task whose function was not called, because of a cache. */
   cacheHit: 6,
+  /** The task did not start, because the thread belongs to another program, which `detail` names. */
+  foreign: 7,
 } as const;
 
 /** Whether an outcome of this kind has a result. */

@@ -9,7 +9,6 @@ import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import { type PackedInputFrame, packInputFrame } from "./packed_files.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
-import type { Programs } from "../programs.ts";
 import type { RunTasks } from "./messages.ts";
 import {
   Copied,
@@ -30,8 +29,6 @@ import {
   ValueField,
 } from "./batch_format.ts";
 import { taskKeyOf } from "../../../protocol/messages/types/part_ranges.ts";
-
-type Connections = Pick<Programs, "isConnected">;
 
 const NONE: readonly never[] = [];
 
@@ -65,8 +62,6 @@ export class TaskPacker<Large> {
   #lastNumber = 0;
   /** The program of the last task that was packed. */
   #program: ProgramId = NO_PROGRAM;
-  /** The programs for which the receiver keeps state. */
-  readonly #tenants = new Set<ProgramId>();
 
   /** `large` and `overflow` convert frames for sending; see {@linkcode Packer}. */
   constructor(large: (frame: Uint8Array) => Large, overflow?: (frame: Uint8Array) => Large) {
@@ -83,22 +78,8 @@ export class TaskPacker<Large> {
     return this.#forgotten.length > 0;
   }
 
-  /**
-   * Records that the receiver gets a task of `program`. If that is new and connected, returns the programs
-   * that have left. Until then they keep their state, because they may still have tasks.
-   */
-  #admit(program: ProgramId, programs: Connections | undefined): ProgramId[] {
-    if (this.#tenants.has(program)) return [];
-    const departed = programs?.isConnected(program)
-      ? [...this.#tenants].filter((tenant) => !programs.isConnected(tenant))
-      : [];
-    for (const tenant of departed) this.#tenants.delete(tenant);
-    this.#tenants.add(program);
-    return departed;
-  }
-
-  /** Packs tasks, which run in this order. Without `programs`, the receiver keeps the state of all. */
-  pack(entries: readonly SlottedRequest[], programs?: Connections): RunTasks<Large> {
+  /** Packs tasks, which run in this order. */
+  pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
     const packer = this.#packer;
     const functions: FunctionHash[] = [];
     const bodies: number[] = [];
@@ -163,13 +144,8 @@ export class TaskPacker<Large> {
       }
       const { program = NO_PROGRAM } = request;
       if (program !== this.#program) {
-        const departed = this.#admit(program, programs);
         this.#program = program;
-        task[TaskField.extras] = {
-          ...task[TaskField.extras],
-          program,
-          ...departed.length > 0 && { departed },
-        };
+        task[TaskField.extras] = { ...task[TaskField.extras], program };
       }
       tasks.push(task);
     }
@@ -234,7 +210,9 @@ export function unpackOutcome(
       : row[OutcomeField.detail].split(",").map(Number).filter(isSize);
     return { kind: "rescheduled", key, runId, ...skipped && { skipped } };
   }
-  if (row[OutcomeField.kind] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
+  if (row[OutcomeField.kind] === OutcomeKind.declined || row[OutcomeField.kind] === OutcomeKind.foreign) {
+    return { kind: "withdrawn", key, runId };
+  }
   const payload = files
     ? new Serialized(files.header, [])
     : unpackPayload(bytes, row[OutcomeField.header], row, OutcomeField.firstPlace, Copied.small);

@@ -80,7 +80,11 @@ export class OutcomeBatch<Large> {
   }
 
   /** Adds an outcome without a payload: the task did not start, or threw `Reschedule`. */
-  empty(slot: number, kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled"], detail = ""): void {
+  empty(
+    slot: number,
+    kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled" | "foreign"],
+    detail = "",
+  ): void {
     this.#rows.push([slot, kind, 0, 0, "", detail, 0, 0, 0, 0]);
   }
 

@@ -19,11 +19,10 @@ import { hostFusedRuns } from "./functions/fused_function.ts";
 import { CallSender } from "../channel/actor_calls.ts";
 import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { cleanStack } from "./functions/stack_positions.ts";
-import { findTaskContextBy } from "./modules/import_tracking.ts";
-import { watchImportsBy } from "./programs/import_effects.ts";
 import { findProgramBy } from "./programs/program.ts";
 import { separateEnvironments } from "./programs/program_environment.ts";
-import { ReplacedGlobals } from "./programs/replaced_globals.ts";
+import { ThreadOwner } from "./programs/thread_owner.ts";
+import { ThreadTimeZone } from "./programs/time_zone.ts";
 import { RunnerFiles } from "./memory/runner_files.ts";
 import { IoPauses } from "./io_pauses.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";
@@ -125,29 +124,25 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
     },
     begin: (name) => work.begin(name, "write"),
   });
-  const globals = new ReplacedGlobals();
-  const noteAwait = (isAwaiting: boolean) => {
-    if (!isAwaiting) globals.stopWatching();
-    onAwait(isAwaiting);
-  };
+  const timeZone = new ThreadTimeZone(() => builtins.record());
+  const owner = new ThreadOwner(work, timeZone);
   const output = new ConsoleLimit(post);
   const files = new RunnerFiles(settings.disk);
   const parts = {
     ...host,
-    onAwait: noteAwait,
+    onAwait,
     pauses,
     inputs,
     actorAt,
     builtins,
-    globals,
+    owner,
+    timeZone,
     files,
     output,
     work,
   };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   findProgramBy(() => loop.program);
-  findTaskContextBy(() => loop.tasks.origin() !== undefined);
-  watchImportsBy(globals);
   hostFusedRuns(host.slots, () => loop.tasks.caller());
   announceTasks(() => loop.tasks.currentTask());
   const caller = () => loop.tasks.caller();
@@ -224,7 +219,7 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   });
 
   separateEnvironments();
-  globals.record(); // last, so that nothing above counts as a program's replacement
+  owner.record(); // last, so that nothing above counts as a program's change
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();

@@ -7,13 +7,14 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
-import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
+import { NO_PROGRAM } from "../../../protocol/messages/types/programs.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { SlicedFrame, SlicedPayload } from "../../../protocol/msgpack/sliced_payload.ts";
 import { typenameOf } from "../../../protocol/values/serialize.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/builtins.ts";
-import { type Program, programOf, programs } from "./programs/program.ts";
-import type { ReplacedGlobals } from "./programs/replaced_globals.ts";
+import { Program } from "./programs/program.ts";
+import type { ThreadOwner } from "./programs/thread_owner.ts";
+import type { ThreadTimeZone } from "./programs/time_zone.ts";
 import { isReschedule, skippedInputsOf } from "../reschedule.ts";
 import { BatchQueue } from "./batch_queue.ts";
 import { ActiveTasks } from "./task/active_tasks.ts";
@@ -106,8 +107,9 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly pauses: IoPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
-  /** Keeps each program's replaced globals from the others. */
-  readonly globals: ReplacedGlobals;
+  /** Tells whether another program may take its turn. */
+  readonly owner: ThreadOwner;
+  readonly timeZone: ThreadTimeZone;
   /** Keeps the files of tasks. */
   readonly files: RunnerFiles;
   /** Holds back console output, which must be reported before the outcomes. */
@@ -141,11 +143,11 @@ export class TaskLoop<Large> {
   #next = 0;
   /** Whether the awaited task is a crash suspect that must run alone. */
   #isAlone = false;
-  /** The program of the last task that was received, and of the last one that was about to start. */
-  #lastReceived: ProgramId = NO_PROGRAM;
-  #program: Program = programOf(NO_PROGRAM);
-  /** Whether code that can replace globals has run since `#program` changed. */
-  #mayHaveReplaced = false;
+  /** The program whose turn it is, and that of the last task that was received. */
+  #program = new Program(NO_PROGRAM);
+  #lastReceived = this.#program;
+  /** Whether code that can change globals has run during this turn. */
+  #mayHaveWritten = false;
   /** Whether a task that does more than read its inputs has ended since the last `#flushSettled`. */
   #mayHaveMicrotasks = false;
   /** The task that ran last. */
@@ -235,9 +237,11 @@ export class TaskLoop<Large> {
     for (let i = 0; i < tasks.length; i++) { // hot: per task
       const task = tasks[i] as PackedTask;
       const extras = task[TaskField.extras], fn = task[TaskField.function];
-      extras?.departed?.forEach((id) => programs.delete(id));
-      const program = programOf(this.#lastReceived = extras?.program ?? this.#lastReceived);
-      this.#queue.push(new TaskRun(task, functions[fn] as FunctionHash, loaded[fn], batch, program));
+      const id = extras?.program;
+      if (id !== undefined) this.#lastReceived = id === this.#program.id ? this.#program : new Program(id);
+      this.#queue.push(
+        new TaskRun(task, functions[fn] as FunctionHash, loaded[fn], batch, this.#lastReceived),
+      );
     }
   }
 
@@ -295,8 +299,10 @@ export class TaskLoop<Large> {
       const run = this.#queue[this.#next] as TaskRun;
       if (this.#written.length > 0 || (this.tasks.awaited.size > 0 && !this.#canOverlap(run))) break;
       if (run.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
-      if (run.program !== this.#program && !this.#turnTo(run.program)) break;
+      const isOfOther = run.program !== this.#program;
+      if (isOfOther && !this.#isInspected && this.#inspect(this.#previous)) break;
       this.#next++;
+      if (isOfOther && !this.#turnTo(run)) continue;
       if (this.#series?.admit(run.after, now()) === false) {
         this.#outcomes.empty(run.slot, OutcomeKind.declined);
         continue;
@@ -314,7 +320,7 @@ export class TaskLoop<Large> {
       else this.#beginOverlapping(run);
       if (run.fn?.onlyReads !== true) {
         this.#parts.inputs.noteOtherCode();
-        this.#mayHaveReplaced = true;
+        this.#mayHaveWritten = true;
       }
       if (this.tasks.seceded.size > 0) this.#noteHeld(run);
       time = now();
@@ -326,17 +332,17 @@ export class TaskLoop<Large> {
     }
   }
 
-  /** Puts the last program's globals aside for a task of `program`. Returns false if that is impossible. */
-  #turnTo(program: Program): boolean {
-    const isRunning = this.tasks.asyncCount > 0;
-    if (this.#mayHaveReplaced) {
-      if (!this.#isInspected && this.#inspect(this.#previous)) return false;
-      const fixed = this.#parts.globals.putAside(this.#program, isRunning);
-      if (fixed !== undefined) this.#markUnusable(`A task made the global "${fixed}" permanent`, undefined);
+  /** Begins the turn of a task's program. If the thread belongs to another, declines the task instead. */
+  #turnTo({ program, slot }: TaskRun): boolean {
+    if (!this.#parts.owner.isOwnedBy(this.#program, this.#mayHaveWritten)) {
+      this.#program = program;
+      this.#mayHaveWritten = false;
+      return true;
     }
-    this.#mayHaveReplaced = false;
-    this.#program = program;
-    return !this.#isUnusable;
+    const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.withdrawn);
+    if (before === SlotState.queued) this.#outcomes.empty(slot, OutcomeKind.foreign, this.#program.id);
+    else this.#outcomes.empty(slot, OutcomeKind.skipped);
+    return false;
   }
 
   /** Lets the governor free what ended tasks have left. Before a task, its inputs would count as garbage. */
@@ -427,6 +433,7 @@ export class TaskLoop<Large> {
   /** Calls the task's function, once the classes that its arguments may have are loaded. */
   #callWithClasses(run: TaskRun): unknown { // hot: per task
     const classes = classesOf(functionOf(run));
+    if (run.fn?.timeZone !== undefined) this.#parts.timeZone.use(run.fn.timeZone);
     if (classes === undefined) return this.#call(run);
     const call = () => run.isEnded ? undefined : this.#call(run);
     return this.tasks.inContext(run, () => classes.run(call, () => this.#parts.inputs.clear()));

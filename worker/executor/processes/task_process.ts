@@ -107,7 +107,7 @@ export class TaskProcess extends GuestHandle<Frame> implements RunnerHandle {
     const slots = tasks.map(({ slot }) => slot);
     this.#setStage(tasks, Stage.piping);
     this.#piping++;
-    this.#pipes.write(encodeRun(this.packer.pack(tasks, this.tenancy.programs), slots, this.#frames), () => {
+    this.#pipes.write(encodeRun(this.packer.pack(tasks), slots, this.#frames), () => {
       this.#piping--;
       this.#setStage(tasks, Stage.piped);
     });

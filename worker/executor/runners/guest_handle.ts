@@ -3,6 +3,7 @@
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { CallServer } from "../channel/actor_calls.ts";
 import { FilePayload } from "../../../runtime/memory/file_frames.ts";
 import {
@@ -112,6 +113,7 @@ export abstract class GuestHandle<Large> {
       const task = row[OutcomeField.kind] === OutcomeKind.skipped
         ? undefined
         : runner.inSlot(row[OutcomeField.slot]);
+      if (row[OutcomeField.kind] === OutcomeKind.foreign) batch.owner = row[OutcomeField.detail] as ProgramId;
       const files = isSuccess(row[OutcomeField.kind]) && row[OutcomeField.detail] !== ""
         ? this.#filesOf(row, bytes)
         : undefined;
@@ -128,8 +130,8 @@ export abstract class GuestHandle<Large> {
   }
 
   /** Passes outcomes to the supervisor, which reports those that are still wanted. */
-  protected sendOutcomes({ slots, outcomes }: Outcomes): void { // hot: per batch
-    this.send({ op: "outcomes", slots, outcomes });
+  protected sendOutcomes({ slots, outcomes, owner }: Outcomes): void { // hot: per batch
+    this.send({ op: "outcomes", slots, outcomes, owner });
     this.folder?.sweep();
   }
 

@@ -38,7 +38,7 @@ const NONE: readonly Instruction[] = [];
 
 /** The I/O of one thread or process. `Instruction` describes the methods that have the name of one. */
 export interface RunnerHandle extends SamplerHandle {
-  /** The programs that have used the runner. */
+  /** The program that has last used the runner. */
   readonly tenancy: Tenancy;
   run(tasks: readonly Task[]): void;
   /** Answers with the event `withdrawn`, at once or later. */
@@ -238,9 +238,7 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
   }
 
   collectGarbage(isTight: boolean): void {
-    for (const runner of this.supervisor.runners) {
-      if (runner.isResting) this.#handleOf(runner).collectGarbage(isTight);
-    }
+    for (const [runner, handle] of this.handles) if (runner.isResting) handle.collectGarbage(isTight);
   }
 
   close(): Promise<void> {
@@ -276,6 +274,10 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
   }
 
   protected sendFrom(runner: Runner, event: RunnerEvent): void { // hot: per batch
+    if (event.op === "outcomes" && event.owner !== undefined) {
+      this.handles.get(runner)?.tenancy.returnTo(event.owner);
+      this.#findSpent();
+    }
     this.send({ op: "runner", runner, event });
     if (event.op !== "exited") return;
     this.handles.delete(runner);
@@ -394,9 +396,7 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
   }
 
   #run(handle: Handle, tasks: readonly Task[]): void {
-    for (let i = 0; i < tasks.length; i++) { // hot: per task
-      handle.tenancy.add((tasks[i] as Task).request.program ?? NO_PROGRAM);
-    }
+    handle.tenancy.add((tasks[0] as Task).program);
     handle.run(tasks);
   }
 

@@ -1,6 +1,7 @@
 /** The inputs and outputs of the supervisor. Runners name their tasks by slot. */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/field_validators.ts";
+import type { ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { ExecutionOutcome, ProcessUsage, StopReason, Threads } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 import type { Runner, Task } from "./records.ts";
@@ -36,6 +37,8 @@ export interface Outcomes {
   readonly slots: number[];
   /** The outcome for each of `slots`; undefined if the task was skipped, because it was withdrawn. */
   readonly outcomes: (ExecutionOutcome | undefined)[];
+  /** The program that owns the runner, if it has declined those of the tasks whose outcome is `withdrawn`. */
+  owner?: ProgramId | undefined;
 }
 
 /** An event of one runner. */
@@ -54,7 +57,7 @@ export type RunnerEvent =
   | { readonly op: "client-opened" }
   /** Its ended tasks have left work pending, or that work has finished. */
   | { readonly op: "pending-work"; readonly hasWork: boolean }
-  /** Its programs have left. It is replaced soon; at once if `isUrgent`, which frees its memory. */
+  /** Its program has left. It is replaced soon; at once if `isUrgent`, which frees its memory. */
   | { readonly op: "spent"; readonly isUrgent: boolean }
   /** A process can run no more tasks, and must be killed. */
   | { readonly op: "unusable" }

@@ -3,7 +3,7 @@
  * atomic operation. Processes get tasks when they can start them, because inputs are copied through a pipe.
  */
 
-import type { Runner, Task } from "./records.ts";
+import type { Needs, Runner, Task } from "./records.ts";
 
 /** Limits on the tasks of one runner. */
 export interface RunnerLimits {
@@ -13,39 +13,68 @@ export interface RunnerLimits {
   readonly tasksPerRunner: number;
 }
 
-/** A thread's load, plus 1 if seceded tasks occupy it, so that other threads get the work. */
+/** Whether a runner may run further tasks with these needs. */
+export function suits(runner: Runner, { sandbox, program }: Needs, limits: RunnerLimits): boolean { // hot
+  return isUsable(runner, sandbox, limits) && runner.admits(program);
+}
+
+/** Whether a runner may run further tasks in a sandbox, of some program. */
+export function isUsable(runner: Runner, sandbox: Needs["sandbox"], limits: RunnerLimits): boolean { // hot
+  return runner.sandbox === sandbox && !runner.isSpent && runner.taskCount < limits.tasksPerRunner;
+}
+
+/** The load in a thread's place, plus 1 if seceded tasks occupy it, so that other threads get the work. */
 export function weightOf(thread: Runner): number { // hot: per task
-  return thread.load + (thread.isOccupied || thread.isFullOfSeceded ? 1 : 0);
+  return thread.load + thread.retiredLoad + (thread.isOccupied || thread.isFullOfSeceded ? 1 : 0);
+}
+
+/** How {@linkcode placeOnThreads} places one queue. */
+export interface ThreadPlacement {
+  readonly tasksPerThread: number;
+  /** False while another program waits for a thread. It would starve if no thread ran out of tasks. */
+  readonly mayQueue: boolean;
+  /** The thread for crash suspects, in which no other task has run. */
+  readonly replacement: Runner | undefined;
 }
 
 /**
- * Moves each task of `queue` to the least loaded thread that has room, if possible a ready one. Crash
- * suspects go to `replacement`, in which no other task has run.
+ * Moves each task of `queue` to the least loaded thread that has room, if possible one that has run its
+ * program, and a ready one.
  */
 export function placeOnThreads(
   threads: readonly Runner[],
   queue: Task[],
   now: number,
-  replacement: Runner | undefined,
+  how: ThreadPlacement,
 ): void {
+  const { replacement } = how;
   for (let i = 0; i < queue.length; i++) { // hot: per task
     const task = queue[i] as Task;
-    const thread = task.isAlone && replacement?.room ? replacement : leastLoaded(threads);
+    const isTrial = task.isAlone && replacement !== undefined && hasRoom(replacement, task, how);
+    const thread = isTrial ? replacement : leastLoaded(threads, task, how);
     if (thread === undefined) return void queue.splice(0, i);
     thread.add(task, now);
   }
   queue.length = 0;
 }
 
-function leastLoaded(threads: readonly Runner[]): Runner | undefined { // hot: per task
+function hasRoom(thread: Runner, { program }: Task, how: ThreadPlacement): boolean { // hot: per task
+  const { room, load, retiredLoad } = thread;
+  // A thread starts its queued tasks by itself, and does not know of the slots that retired ones use.
+  return room > 0 && thread.admits(program) &&
+    ((how.mayQueue && retiredLoad === 0) || load + retiredLoad < how.tasksPerThread);
+}
+
+// hot: per task
+function leastLoaded(threads: readonly Runner[], task: Task, how: ThreadPlacement): Runner | undefined {
   let best: Runner | undefined;
   let least = Infinity;
   for (let i = 0; i < threads.length; i++) {
     const thread = threads[i] as Runner;
-    const weight = weightOf(thread);
-    if (thread.room === 0 || weight > least || (weight === least && best?.isReady)) continue;
+    const rank = 2 * weightOf(thread) + (thread.program === task.program ? 0 : 1);
+    if (rank > least || (rank === least && best?.isReady) || !hasRoom(thread, task, how)) continue;
     best = thread;
-    least = weight;
+    least = rank;
   }
   return best;
 }
@@ -58,9 +87,10 @@ export function tasksToSteal(threads: readonly Runner[]): Task[] {
   let busiest: Runner | undefined;
   let most = 1;
   for (const thread of threads) {
-    if (!thread.isWorking || weightOf(thread) <= most) continue;
+    const weight = weightOf(thread) - thread.retiredLoad;
+    if (!thread.isWorking || weight <= most) continue;
     busiest = thread;
-    most = weightOf(thread);
+    most = weight;
   }
   return busiest === undefined
     ? []
@@ -71,7 +101,8 @@ export function tasksToSteal(threads: readonly Runner[]): Task[] {
 export function canStartTask(runner: Runner, tasksPerThread: number): boolean {
   // Send nothing while a crash suspect runs. It is blamed for a crash only if it ran alone, and the worker
   // can't see which of a process's tasks have started.
-  return runner.room > 0 && runner.load < tasksPerThread && !runner.isBlocked && runner.suspect === undefined;
+  return runner.room > 0 && runner.load + runner.retiredLoad < tasksPerThread && !runner.isBlocked &&
+    runner.suspect === undefined;
 }
 
 /** Moves equal shares of `queue` to the processes that can start a task. A crash suspect is sent alone. */
@@ -79,12 +110,14 @@ export function placeOnProcesses(
   processes: readonly Runner[],
   queue: Task[],
   now: number,
-  { tasksPerThread, tasksPerRunner }: RunnerLimits,
+  limits: RunnerLimits,
 ): void {
-  const { sandbox, isAlone } = queue[0] as Task;
-  const free = processes.filter((one) => one.sandbox === sandbox && canStartTask(one, tasksPerThread));
-  // Prefer processes that are ready, except for a crash suspect, which needs a new one.
-  if (!isAlone) free.sort((a, b) => Number(a.isReady) - Number(b.isReady));
+  const { tasksPerThread, tasksPerRunner } = limits;
+  const first = queue[0] as Task;
+  const free = processes.filter((one) => suits(one, first, limits) && canStartTask(one, tasksPerThread));
+  // Prefer processes that have run the program, and ready ones. But a crash suspect needs a new one.
+  const rank = ({ program, isReady }: Runner) => (program === first.program ? 2 : 0) + Number(isReady);
+  if (!first.isAlone) free.sort((a, b) => rank(a) - rank(b));
   for (let left = free.length; left > 0 && queue.length > 0; left--) {
     const runner = free[left - 1] as Runner; // the newest first; see `crash_attribution.ts`
     const suspect = queue.findIndex((task) => task.isAlone);
@@ -92,7 +125,9 @@ export function placeOnProcesses(
     const count = Math.min(
       Math.ceil(queue.length / left),
       runner.room,
-      runner.isIdle ? Infinity : tasksPerThread - runner.load,
+      runner.isIdle && runner.retiredLoad === 0
+        ? Infinity
+        : tasksPerThread - runner.load - runner.retiredLoad,
       tasksPerRunner - runner.taskCount,
       suspect < 0 ? Infinity : Math.max(suspect, 1),
     );

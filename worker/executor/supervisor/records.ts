@@ -1,19 +1,27 @@
 /** The supervisor's records of tasks and runners. Shells may read them; only the supervisor changes them. */
 
 import { OrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { NO_PROGRAM, type ProgramId } from "../../../protocol/messages/types/programs.ts";
 import type { ExecutionRequest, ProcessUsage, StopReason } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 
 const NO_BODY = new Uint8Array(0);
 
+/** What decides which runners may run a task. */
+export interface Needs {
+  /** The permissions that the task runs with; undefined for the executor's own. */
+  readonly sandbox: Sandbox | undefined;
+  readonly program: ProgramId;
+}
+
 /** A request that has no outcome yet. */
-export class Task {
+export class Task implements Needs {
   /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
   /** Body of the task's function at the time of submission; empty if the executor had none. */
   readonly body: Uint8Array;
-  /** The permissions that the task runs with; undefined for the executor's own. */
   readonly sandbox: Sandbox | undefined;
+  readonly program: ProgramId;
   /** The runner that the task is assigned to; undefined while it is queued. */
   runner: Runner | undefined = undefined;
   /** Index in that runner's task table, by which commands and reports name the task. */
@@ -44,6 +52,7 @@ export class Task {
     this.request = request;
     this.body = body ?? NO_BODY;
     this.sandbox = sandbox;
+    this.program = request.program ?? NO_PROGRAM;
   }
 }
 
@@ -74,8 +83,8 @@ export interface Abandonment {
 
 /** A thread or process that runs tasks. Times are in milliseconds. */
 export class Runner {
-  /** Number of the runner, starting at 1. A replacement keeps the number. */
-  readonly number: number;
+  /** Its place in the pool, starting at 1. A runner that replaces another takes over the number. */
+  number: number;
   /** The permissions of its tasks; undefined for the executor's own. */
   readonly sandbox: Sandbox | undefined;
   /** Its tasks, in the order in which they start. */
@@ -85,6 +94,12 @@ export class Runner {
   /** Tasks that were added, and are not sent yet. */
   unsent: Task[] = [];
   phase: Phase = "active";
+  /** The program of its latest tasks; undefined before the first. */
+  program: ProgramId | undefined = undefined;
+  /** Whether it has reported that `program` has left state in it. It then takes no other program's tasks. */
+  isOwned = false;
+  /** For a member: the load of the retired runners that had its place, and still use its slots. */
+  retiredLoad = 0;
   /** When a finishing runner is closed, or a closing or stopping one must have exited. */
   deadline = Infinity;
   /** Set if the runner is stopped because of code that does not end. Its exit is then no crash. */
@@ -166,6 +181,11 @@ export class Runner {
     return this.tasks[Symbol.iterator]().find((task) => !task.hasSeceded);
   }
 
+  /** Whether it may be given a task of `program`. It has the tasks of one program at a time. */
+  admits(program: ProgramId): boolean { // hot: per task
+    return this.program === program || (!this.isOwned && this.tasks.size === 0 && !this.hasPendingWork);
+  }
+
   /** Returns the task in a slot, if any. */
   inSlot(slot: number): Task | undefined { // hot: per task
     return Number.isInteger(slot) ? this.#bySlot[slot] : undefined; // a task may have damaged the report
@@ -177,6 +197,7 @@ export class Runner {
     // Count anew, so that the next poll takes the task back if a seceded one is blocking the runner.
     if (this.secededCount > 0) this.watch.silentPolls = 0;
     if (task.isAlone) this.suspect = task;
+    this.program = task.program;
     task.runner = this;
     task.slot = this.#freeSlots.pop() as number;
     task.hasSeceded = false;

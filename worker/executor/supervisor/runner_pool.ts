@@ -6,15 +6,10 @@ import { PENDING_WORK_MS } from "../../../protocol/messages/types/pending_work.t
 import type { Threads } from "../executor.ts";
 import type { Sandbox } from "../task_settings.ts";
 import type { Instruction } from "./events.ts";
-import { canStartTask, type RunnerLimits } from "./placement.ts";
-import { Runner } from "./records.ts";
+import { canStartTask, isUsable, type RunnerLimits, suits, weightOf } from "./placement.ts";
+import { type Needs, Runner } from "./records.ts";
 import { SpareRunners } from "./spare_runners.ts";
 
-/**
- * Milliseconds for which an idle runner is kept after it was replaced. A thread is kept only so that the
- * clients of its tasks can finish closing.
- */
-const SPARE_MS = { thread: 1000, process: 30_000 } as const;
 /** Milliseconds after which an idle thread that was asked to exit counts as unresponsive. */
 const CLOSE_MS = 5000;
 /** Maximum number of finishing runners per thread of the worker. Each holds 10 to 50 MB. */
@@ -32,7 +27,7 @@ export interface PoolOptions extends RunnerLimits {
   readonly nthreads: number;
   /** Number of tasks that a runner can hold. */
   readonly slots: number;
-  /** The worker's memory limit in bytes, which bounds the spare processes; 0 for none. */
+  /** The worker's memory limit in bytes, which bounds the spare runners; 0 for none. */
   readonly memoryBytes: number;
   /** Whether the first runners, and the successors of spent ones, start only for a task. Default: false. */
   readonly isLazy?: boolean;
@@ -59,7 +54,7 @@ export class RunnerPool {
   constructor(options: PoolOptions, emit: (instruction: Instruction) => void) {
     this.#options = options;
     this.#emit = emit;
-    this.#spares = new SpareRunners(options.nthreads, options.memoryBytes, SPARE_MS[options.kind]);
+    this.#spares = new SpareRunners(options.nthreads, options.memoryBytes);
   }
 
   /** Returns the capacity. A lost thread is not replaced, as it still uses a core, but one always remains. */
@@ -81,13 +76,14 @@ export class RunnerPool {
     else this.fill(now);
   }
 
-  /** Starts runners until the pool has its capacity. */
+  /** Adds spare or new runners until the pool has its capacity. */
   fill(now: number): void {
     this.#restartAt = Infinity;
     this.#isDormant = false;
     const { nthreads } = this.capacity(now);
     for (let number = 1; this.members.length < nthreads; number++) {
-      if (!this.members.some((one) => one.number === number)) this.members.push(this.#start(number));
+      if (this.members.some((one) => one.number === number)) continue;
+      this.members.push(this.#activate(this.#anyInactive(number, undefined) ?? this.#start(number), number));
     }
   }
 
@@ -150,11 +146,6 @@ export class RunnerPool {
     return true;
   }
 
-  /** Whether a runner may run further tasks of a sandbox. */
-  #suits(runner: Runner, sandbox: Sandbox | undefined): boolean {
-    return runner.sandbox === sandbox && !runner.isSpent && runner.taskCount < this.#options.tasksPerRunner;
-  }
-
   /** Whether a member is spent, and could otherwise start a task now. */
   #isDue({ isSpent, isReady, phase, load }: Runner): boolean { // hot: per batch
     return isSpent && isReady && phase === "active" && load < this.#options.tasksPerThread;
@@ -173,37 +164,83 @@ export class RunnerPool {
         members.splice(i--, 1);
         this.#isDormant = true;
         this.#retire(runner, now);
-      } else this.exchange(runner, runner.sandbox, now);
+      } else this.renew(runner, now);
     }
     return hasRetired;
   }
 
-  /** Replaces the members that keep `count` tasks of `sandbox` waiting. Returns whether there were any. */
-  makeRoom(sandbox: Sandbox | undefined, count: number, now: number): boolean {
-    const starting = this.members.filter((one) => one.sandbox === sandbox && !one.isReady).length;
-    const unsuited = this.members.filter((one) => one.isResting && !this.#suits(one, sandbox))
-      .slice(0, Math.max(count - starting, 0));
-    for (const runner of unsuited) this.exchange(runner, sandbox, now);
-    const spent = this.members.filter((one) => this.#isDue(one));
-    for (const runner of spent) this.exchange(runner, runner.sandbox, now);
-    return unsuited.length + spent.length > 0;
+  /** Updates the `retiredLoad` of the members. */
+  countRetiredLoad(): void { // hot: per batch
+    for (const member of this.members) member.retiredLoad = 0;
+    if (this.all.size === this.members.length) return;
+    for (const { phase, number, load } of this.all) {
+      const member = phase === "retired" && load > 0 && this.members.find((one) => one.number === number);
+      if (member) member.retiredLoad += load;
+    }
   }
 
-  /** Retires an active runner. A retired or spare runner for `sandbox` takes its place, or else a new one. */
-  exchange(runner: Runner, sandbox: Sandbox | undefined, now: number): void {
-    const { number } = runner;
-    const successor =
-      this.all.values().find((one) =>
-        one.phase !== "active" && one.number === number && this.#suits(one, sandbox) && canStartTask(one, 1)
-      ) ?? this.#start(number, sandbox);
-    this.#spares.delete(successor);
-    successor.phase = "active";
-    this.members[this.members.indexOf(runner)] = successor;
-    this.#retire(runner, now);
+  /**
+   * Gives `count` tasks as many places with a free slot as they can use, by replacing members that don't suit
+   * them. A runner that has run their program is preferred, because it may have loaded their modules.
+   */
+  makeRoom(needs: Needs, count: number, now: number): void { // hot: per batch
+    const options = this.#options;
+    const isOwn = (one: Runner) =>
+      (one.program ?? needs.program) === needs.program && suits(one, needs, options);
+    if (this.members.every(isOwn)) return;
+    const idleCount = this.members.filter((one) => isOwn(one) && weightOf(one) === 0 && one.room > 0).length;
+    const rank = (one: Runner) => 2 * weightOf(one) + (suits(one, needs, options) ? 0 : 1);
+    const others = this.members.filter((one) => !isOwn(one) && this.#mayYield(one, needs))
+      .sort((a, b) => rank(a) - rank(b));
+    for (const member of others.slice(0, Math.max(count - idleCount, 0))) {
+      const suitable = [member, ...this.#inactive(member.number)].filter((one) => suits(one, needs, options));
+      const successor = suitable.find(({ program }) => program === needs.program) ?? suitable[0];
+      if (successor === member) continue;
+      this.#exchange(member, successor ?? this.#start(member.number, needs.sandbox), now);
+    }
+    this.countRetiredLoad();
+  }
+
+  /** Whether a member has a free slot to give up. Only a process that rests does so for other permissions. */
+  #mayYield(member: Runner, { sandbox }: Needs): boolean {
+    const { phase, isReady, load, retiredLoad } = member;
+    return phase === "active" && isReady && load + retiredLoad < this.#options.tasksPerThread &&
+      (load === 0 || isUsable(member, sandbox, this.#options));
+  }
+
+  /** Returns the retired and spare runners that could start a task in place `number`, the newest first. */
+  #inactive(number: number): Runner[] {
+    return [...this.all].reverse().filter((one) =>
+      one.phase !== "active" && (one.load === 0 || one.number === number) &&
+      canStartTask(one, this.#options.tasksPerThread)
+    );
+  }
+
+  #anyInactive(number: number, sandbox: Sandbox | undefined): Runner | undefined {
+    return this.#inactive(number).find((one) => isUsable(one, sandbox, this.#options));
+  }
+
+  /** Retires a member. A retired or spare runner of its sandbox takes its place, or else a new one. */
+  renew(runner: Runner, now: number): void {
+    const { number, sandbox } = runner;
+    this.#exchange(runner, this.#anyInactive(number, sandbox) ?? this.#start(number, sandbox), now);
+  }
+
+  #exchange(member: Runner, successor: Runner, now: number): void {
+    this.members[this.members.indexOf(member)] = this.#activate(successor, member.number);
+    this.#retire(member, now);
+  }
+
+  #activate(runner: Runner, number: number): Runner {
+    this.#spares.delete(runner);
+    runner.phase = "active";
+    runner.number = number;
+    return runner;
   }
 
   #retire(runner: Runner, now: number): void {
     runner.phase = "retired";
+    runner.retiredLoad = 0;
     this.releaseIfDone(runner, now);
     if (this.#options.kind === "process") this.#warnIfManyRetired();
   }
@@ -225,7 +262,7 @@ export class RunnerPool {
     const { phase, taskCount } = runner;
     const isUsedUp = taskCount >= this.#options.tasksPerRunner;
     if (phase === "active") {
-      if (isUsedUp && runner.isReady) this.exchange(runner, runner.sandbox, now); // before a task needs it
+      if (isUsedUp && runner.isReady) this.renew(runner, now); // before a task needs it
     } else if (isUsedUp || taskCount === 0 || (runner.isSpent && !runner.hasHadClients)) {
       this.#finish(runner, now);
     } else if (phase === "retired") {
@@ -234,7 +271,7 @@ export class RunnerPool {
     }
   }
 
-  /** Closes the spare runners that are too old, too many or too large. */
+  /** Closes the spare runners that are spent, too many or too large. */
   closeSurplus(now: number): void {
     for (const runner of this.#spares.takeSurplus(now)) this.#finish(runner, now);
   }

@@ -1,14 +1,18 @@
 /**
- * Idle runners that were replaced. Most are processes that had to make room for one with other permissions:
- * starting a process takes tenths of a second, and tasks with different permissions often alternate.
+ * Idle runners that had to make room for one of another program, or with other permissions. They are kept,
+ * because such tasks often alternate, and a new runner takes tenths of a second to start and to load modules.
  */
 
-import type { ProcessUsage } from "../executor.ts";
+import type { Runner as FullRunner } from "./records.ts";
 
 /** Maximum number of spare runners per thread of the worker. */
-const PER_THREAD = 3;
+const PER_THREAD = 16;
 /** Fraction of the worker's memory limit that all spare runners may use together. */
 const MEMORY_SHARE = 0.25;
+/** The bytes that a runner counts for if it has reported none, as a thread never does. */
+const USUAL_BYTES = 32 * 2 ** 20;
+/** Milliseconds for which a spent runner is kept, so that the clients of its tasks can finish closing. */
+const SPENT_MS = 1000;
 /**
  * A spare runner that uses this many CPU seconds counts as busy: a task must have left code running in it.
  */
@@ -27,16 +31,14 @@ interface Spare {
 }
 
 /** The spare runners of an executor. Times are in milliseconds. */
-export class SpareRunners<Runner extends { readonly usage: ProcessUsage }> {
+export class SpareRunners<Runner extends Pick<FullRunner, "usage" | "isSpent" | "hasPendingWork">> {
   /** The spare runners, oldest first. */
   readonly #spares = new Map<Runner, Spare>();
   readonly #countMax: number;
   readonly #bytesMax: number;
-  readonly #keptMs: number;
 
-  /** `memoryLimit` is in bytes, 0 for none. A spare is kept for at most `keptMs`. */
-  constructor(nthreads: number, memoryLimit: number, keptMs: number) {
-    this.#keptMs = keptMs;
+  /** `memoryLimit` is in bytes, 0 for none. */
+  constructor(nthreads: number, memoryLimit: number) {
     this.#countMax = PER_THREAD * nthreads;
     this.#bytesMax = MEMORY_SHARE * memoryLimit || Infinity;
   }
@@ -52,17 +54,19 @@ export class SpareRunners<Runner extends { readonly usage: ProcessUsage }> {
   }
 
   /**
-   * Removes and returns the spare runners that are too old or busy, or that exceed the limits on number and
-   * memory. Within those limits, the newest runners are kept.
+   * Removes and returns the spare runners that are spent or busy, or that exceed the limits on number and
+   * memory. Within those limits, the newest runners are kept. So is any with work of a connected program.
    */
   takeSurplus(now: number): Runner[] {
     const surplus: Runner[] = [];
     let [count, bytes] = [0, 0];
     for (const [runner, spare] of [...this.#spares].reverse()) {
-      const { memory, cpuSeconds } = runner.usage;
+      if (runner.hasPendingWork && !runner.isSpent) continue;
+      const { cpuSeconds } = runner.usage;
+      const memory = runner.usage.memory || USUAL_BYTES;
       if (cpuSeconds > spare.reportedSeconds) spare.idleFromSeconds ??= cpuSeconds;
       const isBusy = cpuSeconds >= (spare.idleFromSeconds ?? Infinity) + BUSY_SECONDS;
-      const isFit = now - spare.since < this.#keptMs && !isBusy;
+      const isFit = !isBusy && !(runner.isSpent && now - spare.since >= SPENT_MS);
       if (isFit && count < this.#countMax && bytes + memory <= this.#bytesMax) {
         count++;
         bytes += memory;

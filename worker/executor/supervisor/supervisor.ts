@@ -5,6 +5,7 @@
  *
  * - Each task gets exactly one outcome.
  * - A task is sent again only if its runner gave it back, exited or was lost.
+ * - A runner has the tasks of one program at a time, and only of its owner once it has reported one.
  * - With `keepsState` or `rerun: false`, a task that may have started is never sent again.
  */
 
@@ -17,7 +18,7 @@ import type { Sandbox } from "../task_settings.ts";
 import { blame, inRestartOrder } from "./crash_attribution.ts";
 import type { Exit, Instruction, Observation, Outcomes, RunnerEvent, SupervisorEvent } from "./events.ts";
 import { placeOnProcesses, placeOnThreads, tasksToSteal, weightOf } from "./placement.ts";
-import type { Runner, Task } from "./records.ts";
+import type { Needs, Runner, Task } from "./records.ts";
 import { type PoolOptions, RunnerPool } from "./runner_pool.ts";
 import { BLOCKED, faultOfProcess, pollThread, stalledTasks } from "./watchdog.ts";
 
@@ -33,14 +34,19 @@ export interface SupervisorOptions extends PoolOptions {
   readonly keepsState: boolean;
 }
 
+/** The tasks with equal needs that have no runner, oldest first. */
+interface Queue extends Needs {
+  tasks: Task[];
+}
+
 /** Supervises the runners of one executor. Times are in milliseconds. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #pool: RunnerPool;
   /** The tasks that have no outcome yet. */
   readonly #tasks = new StringMap<Key, Task>();
-  /** The tasks that have no runner, in one non-empty FIFO queue per sandbox. */
-  readonly #queues = new Map<Sandbox | undefined, Task[]>();
+  /** The non-empty queues, in the order in which they are served. */
+  #queues: Queue[] = [];
   readonly #suspended = new Set<Sandbox | undefined>();
   #instructions: Instruction[] = [];
   #now = 0;
@@ -70,7 +76,7 @@ export class Supervisor {
 
   /** Whether a sandbox has queued tasks or runners. */
   isInUse(sandbox: Sandbox): boolean {
-    return this.#queues.has(sandbox) || this.#pool.all.values().some((one) => one.sandbox === sandbox);
+    return [...this.#queues, ...this.#pool.all].some((one) => one.sandbox === sandbox);
   }
 
   /** Handles an event. Returns the instructions to carry out, in order. */
@@ -110,7 +116,7 @@ export class Supervisor {
         return this.#pool.open(this.#now);
       case "close":
         for (const runner of this.#pool.all) this.#pool.forget(runner);
-        this.#queues.clear();
+        this.#queues = [];
         return this.#tasks.clear();
       default:
         unreachable(event);
@@ -142,9 +148,7 @@ export class Supervisor {
       case "spent":
         if (this.#options.keepsState) return;
         runner.isSpent = true;
-        if (event.isUrgent && runner.phase === "active") {
-          this.#pool.exchange(runner, runner.sandbox, this.#now);
-        }
+        if (event.isUrgent && runner.phase === "active") this.#pool.renew(runner, this.#now);
         this.#pool.releaseIfDone(runner, this.#now);
         return this.#dispatch();
       case "unusable":
@@ -157,39 +161,48 @@ export class Supervisor {
   }
 
   #submit(tasks: readonly Task[]): void {
-    let queue: Task[] = [];
+    let queue: Queue | undefined;
     for (let i = 0; i < tasks.length; i++) { // hot: per task
       const task = tasks[i] as Task;
       this.#tasks.set(task.request.key, task);
-      if (i === 0 || task.sandbox !== tasks[i - 1]?.sandbox) queue = this.#queueOf(task);
-      queue.push(task);
+      if (queue === undefined || !haveSameNeeds(task, queue)) queue = this.#queueOf(task);
+      queue.tasks.push(task);
     }
     this.#dispatch();
   }
 
-  #queueOf({ sandbox }: Task): Task[] {
-    let queue = this.#queues.get(sandbox);
-    if (queue === undefined) this.#queues.set(sandbox, queue = []);
+  #queueOf(task: Task): Queue { // hot: per batch
+    let queue = this.#queues.find((one) => haveSameNeeds(one, task));
+    if (queue === undefined) {
+      this.#queues.push(queue = { sandbox: task.sandbox, program: task.program, tasks: [] });
+    }
     return queue;
   }
 
   /** Sends queued tasks to runners. `replacement` has just replaced a runner that crashed. */
   #dispatch(replacement?: Runner): void { // hot: per batch
-    if (this.#queues.size === 0) return;
+    if (this.#queues.length === 0) return;
     this.#pool.restartIfDue(this.#now);
-    for (const [sandbox, queue] of [...this.#queues]) {
-      if (this.#suspended.has(sandbox)) continue;
-      this.#place(queue, replacement);
-      if (queue.length > 0 && this.#pool.makeRoom(sandbox, queue.length, this.#now)) this.#place(queue);
-      this.#queues.delete(sandbox);
-      if (queue.length > 0) this.#queues.set(sandbox, queue); // re-inserted last, for round-robin order
+    this.#pool.countRetiredLoad();
+    const [unserved, served]: [Queue[], Queue[]] = [[], []];
+    for (const queue of this.#queues) {
+      const { tasks } = queue;
+      const count = tasks.length;
+      if (!this.#suspended.has(queue.sandbox)) {
+        this.#pool.makeRoom(queue, count, this.#now);
+        this.#place(tasks, unserved.length === 0, replacement);
+      }
+      if (tasks.length > 0) (tasks.length === count ? unserved : served).push(queue);
     }
+    this.#queues = unserved.concat(served); // round-robin order
   }
 
-  #place(queue: Task[], replacement?: Runner): void { // hot: per batch
+  #place(queue: Task[], mayQueue: boolean, replacement: Runner | undefined): void { // hot: per batch
     const { members } = this.#pool;
-    if (this.#options.kind === "thread") placeOnThreads(members, queue, this.#now, replacement);
-    else placeOnProcesses(members, queue, this.#now, this.#options);
+    const { kind, tasksPerThread } = this.#options;
+    if (kind === "thread") {
+      placeOnThreads(members, queue, this.#now, { tasksPerThread, mayQueue, replacement });
+    } else placeOnProcesses(members, queue, this.#now, this.#options);
     for (const runner of members) {
       if (runner.unsent.length === 0) continue;
       this.#emit({ op: "run", runner, tasks: runner.unsent });
@@ -199,23 +212,35 @@ export class Supervisor {
 
   /** Takes back tasks for a thread that is idle. They are placed again when their thread has answered. */
   #stealFor(runner: Runner | undefined): void { // hot: per batch
-    if (this.#options.kind !== "thread" || runner === undefined || !isFree(runner)) return;
+    if (this.#options.kind !== "thread" || runner === undefined) return;
+    this.#pool.countRetiredLoad();
+    if (!isFree(runner)) return;
     const tasks = tasksToSteal(this.#pool.members);
     if (tasks[0]?.runner !== undefined) this.#askBack(tasks[0].runner, tasks);
   }
 
-  #onOutcomes(runner: Runner, { slots, outcomes }: Outcomes): void {
+  #onOutcomes(runner: Runner, { slots, outcomes, owner }: Outcomes): void {
     const { stopCount } = runner;
     const ended: ExecutionOutcome[] = [];
+    const declined: Task[] = [];
     runner.isBlocked = runner.isOccupied = false;
     for (let i = 0; i < slots.length; i++) { // hot: per task
       const outcome = outcomes[i];
       const task = runner.finish(slots[i] as number, outcome === undefined, this.#now);
       if (task === undefined || outcome === undefined) continue;
+      if (owner !== undefined && outcome.kind === "withdrawn") {
+        declined.push(task);
+        continue;
+      }
       const { key, runId } = task.request;
       this.#tasks.delete(key);
       // The result of a cancelled task may be incomplete.
       ended.push(task.stopReason === "cancelled" ? { kind: "withdrawn", key, runId } : outcome);
+    }
+    if (owner !== undefined) {
+      runner.program = owner;
+      runner.isOwned = true;
+      this.#requeue(declined);
     }
     if (runner.stopCount < stopCount) this.#emit({ op: "count-stops", runner });
     this.#pool.releaseIfDone(runner, this.#now);
@@ -248,11 +273,8 @@ export class Supervisor {
         continue;
       }
       for (const task of some) this.#end({ op: "report-withdrawn", task });
-      for (const [sandbox, queue] of this.#queues) {
-        const left = queue.filter((task) => !task.isWithdrawn);
-        if (left.length > 0) this.#queues.set(sandbox, left);
-        else this.#queues.delete(sandbox);
-      }
+      for (const queue of this.#queues) queue.tasks = queue.tasks.filter((task) => !task.isWithdrawn);
+      this.#queues = this.#queues.filter(({ tasks }) => tasks.length > 0);
     }
   }
 
@@ -275,11 +297,14 @@ export class Supervisor {
     this.#stealFor(this.#pool.members.find(isFree));
   }
 
-  /** Puts the tasks of one runner at the head of their queue, except for those that were withdrawn. */
+  /** Puts the tasks of one runner first in line, except for those that were withdrawn. */
   #requeue(tasks: readonly Task[]): void {
     for (const task of tasks) if (task.isWithdrawn) this.#end({ op: "report-withdrawn", task });
     const wanted = tasks.filter((task) => !task.isWithdrawn);
-    if (wanted[0] !== undefined) this.#queues.set(wanted[0].sandbox, wanted.concat(this.#queueOf(wanted[0])));
+    for (const [queue, some] of Map.groupBy(wanted, (task) => this.#queueOf(task))) {
+      queue.tasks = some.concat(queue.tasks);
+      this.#queues = [queue, ...this.#queues.filter((other) => other !== queue)];
+    }
   }
 
   #interrupt(task: Task | undefined, reason: StopReason, isDue: boolean): void {
@@ -457,11 +482,11 @@ export class Supervisor {
     this.#emit({ op: "start-failed", runner, reason });
     if (sandbox !== undefined) this.#pool.fill(this.#now); // the default sandbox may work
     const isHopeless = sandbox !== undefined || !members.some((one) => one.sandbox === undefined);
-    for (const [other, queue] of this.#queues) {
-      if (members.length > 0 && !(other === sandbox && isHopeless)) continue;
-      for (const task of queue) this.#end({ op: "report-crash", runner, task, reason });
-      this.#queues.delete(other);
+    const fails = (queue: Queue) => members.length === 0 || (queue.sandbox === sandbox && isHopeless);
+    for (const task of this.#queues.filter(fails).flatMap(({ tasks }) => tasks)) {
+      this.#end({ op: "report-crash", runner, task, reason });
     }
+    this.#queues = this.#queues.filter((queue) => !fails(queue));
     this.#dispatch();
     if (members.length > 0) return;
     this.#emit({
@@ -474,6 +499,10 @@ export class Supervisor {
   #log(level: "info" | "warning" | "error", text: string): void {
     this.#emit({ op: "log", level, text });
   }
+}
+
+function haveSameNeeds(a: Needs, b: Needs): boolean { // hot: per task
+  return a.program === b.program && a.sandbox === b.sandbox;
 }
 
 /** Whether a thread has nothing to do, and takes tasks. */

@@ -25,7 +25,10 @@ const taskPlan = fc.record({
   isOnce: fc.constantFrom(false, false, true),
   leaves: fc.constantFrom(...new Array<undefined>(9), "exit", "loop", "synchronous call" as const),
   sandbox: fc.nat(5),
+  /** One of the three programs that overlap. */
+  program: fc.constantFrom(0, 0, 1, 2),
   startsNewProgram: rarely,
+  leavesState: fc.boolean(),
   order: fc.constantFrom("none", "none", "none", "withdraw", "cancelled", "timeout" as const),
   orderAfter: fc.constantFrom(0, 0.001, 0.2),
 });
@@ -94,12 +97,14 @@ async function run(given: Scenario): Promise<void> {
   if (kind === "process") executor.plans = plans;
   const waits = new Waits(world, () => `${executor.count} tasks have no outcome:\n${world.lines.join("\n")}`);
   await waits.during(executor.start());
-  let program = "first" as ProgramId;
-  for (const [runId, { pause, startsNewProgram, isOnce, order, orderAfter }] of plans.entries()) {
+  const programs = ["ann", "bob", "eve"] as ProgramId[];
+  for (const [runId, plan] of plans.entries()) {
+    const { pause, startsNewProgram, isOnce, order, orderAfter } = plan;
     if (pause > 0) await waits.pass(pause);
     const key = `task-${runId}` as Key;
-    if (startsNewProgram) program = key as string as ProgramId;
-    executor.programs.reset([program]);
+    if (startsNewProgram) programs[plan.program] = key as string as ProgramId;
+    executor.programs.reset(programs);
+    const program = keepsState ? "ann" as ProgramId : programs[plan.program];
     const inputs = { args: new Uint8Array(), references: [], dependencies: [] };
     const request = { key, runId, program, functionHash: "f" as FunctionHash, ...inputs };
     executor.execute([isOnce ? { ...request, rerun: false } : request]);

@@ -368,5 +368,60 @@ scenario("process", "keeps a process as a spare while another sandbox has its pl
   submit c
   r2 finishes b -> b: success, run r1 c
   wait 30000
-  r2 polled 1 -> close r2
+  r2 polled 1
+  r2 spent -> close r2
 `);
+
+// Programs. `a/ann` is a task of the program `ann`.
+
+scenario("thread", "lets programs take turns in a thread, one at a time", `
+  submit a/ann b/bob c/ann -> run r1 a c
+  submit d/ann
+  r1 finishes a c -> a: success, c: success, run r1 b
+  r1 finishes b -> b: success, run r1 d
+`);
+
+scenario("thread", "gives a program another thread if its task is declined, and keeps both", `
+  submit a/ann -> run r1 a
+  r1 finishes a -> a: success
+  submit b/bob -> run r1 b
+  r1 declines b owner=ann -> start r2, run r2 b
+  r2 ready
+  submit c/ann
+  r2 finishes b -> b: success, run r1 c
+  r1 finishes c -> c: success
+  submit d/eve -> run r2 d
+`);
+
+scenario("thread", "gives the slot of a waiting task to another program, in another thread", `
+  submit a/ann -> run r1 a
+  r1 secedes a
+  submit b/bob -> start r2, run r2 b
+  r2 ready
+  submit c/ann
+  r2 finishes b -> b: success, run r1 c
+`);
+
+scenario("thread", "shares the slots of one thread among the threads of several programs", `
+  submit a/ann -> run r1 a
+  submit b/bob c/bob d/bob -> start r2, run r2 b c
+  r2 ready
+  r1 finishes a -> a: success, run r2 d
+`, { tasksPerThread: 3 });
+
+scenario("thread", "steals tasks for the place of another program's idle thread", `
+  submit a/ann b/bob -> run r1 a, run r2 b
+  submit c/ann -> run r1 c
+  r2 finishes b -> b: success, ask r1 for c
+  r1 returns c -> run r2 c
+`, { nthreads: 2 });
+
+scenario("thread", "ends idle threads beyond its memory's share, but none with pending work", `
+  submit a/ann -> run r1 a
+  r1 finishes a -> a: success
+  r1 pending-work
+  submit b/bob -> start r2, run r2 b
+  r1 polled 1
+  r1 pending-work finished
+  r1 polled 1 -> close r1
+`, { memoryBytes: 100e6 });

@@ -113,10 +113,7 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
       Atomics.store(this.#slots.states, slot, SlotState.queued);
       this.#slots.clearStopRequest(slot);
     }
-    const command = this.packer.pack(
-      tasks,
-      this.#options.settings.keepsState ? undefined : this.tenancy.programs,
-    );
+    const command = this.packer.pack(tasks);
     this.#channel.post(command, transferList(command.bytes));
   }
 
@@ -261,7 +258,8 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
       void this.#detach(`its thread sent an unreadable report: ${messageOf(error)}`);
     }
     if (!isLast) return;
-    const { slots, outcomes } = this.#batch;
+    const batch = this.#batch;
+    const { slots } = batch;
     this.#batch = { slots: [], outcomes: [] };
     for (let i = 0; i < slots.length; i++) { // hot: per task
       const args = this.runner.inSlot(slots[i] as number)?.request.args;
@@ -269,7 +267,7 @@ export class ExecutorThread extends GuestHandle<ArrayBufferLike> implements Runn
         processLedger.noteDropped(args instanceof Uint8Array ? args.byteLength : args.nbytes);
       }
     }
-    this.sendOutcomes({ slots, outcomes });
+    this.sendOutcomes(batch);
   }
 
   #endIfDone(): void {

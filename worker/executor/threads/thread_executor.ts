@@ -76,7 +76,9 @@ export class ThreadExecutor extends SupervisedExecutor<ExecutorThread> {
   }
 
   replaceIdle(): boolean {
-    const used = this.supervisor.runners.filter(({ isIdle, taskCount }) => isIdle && taskCount > 0);
+    const used = [...this.handles.keys()].filter((one) =>
+      one.isIdle && one.taskCount > 0 && !one.hasPendingWork
+    );
     for (const runner of used) this.sendFrom(runner, { op: "spent", isUrgent: true });
     return used.length > 0;
   }

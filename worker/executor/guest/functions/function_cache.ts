@@ -8,6 +8,7 @@ import {
   isForPython,
   loadFunction,
   type TaskFunction,
+  timeZoneOf,
 } from "./load_function.ts";
 import type { CheckSnippets } from "../guards/cancellation_checks.ts";
 
@@ -42,6 +43,8 @@ export class LoadedFunction {
   onlyReads = false;
   /** Whether Python is likely to read the function's results. */
   isForPython = false;
+  /** The time zone in which it must run; undefined for any. */
+  timeZone: string | undefined = undefined;
   /**
    * Whether the function may stay cached after its release: it is compiled, small, and retains no task data.
    */
@@ -69,6 +72,7 @@ export class LoadedFunction {
       this.name = functionName(this.#body);
       this.#body = undefined;
       this.isForPython = isForPython(this.#fn);
+      this.timeZone = timeZoneOf(this.#fn);
     }
     return this.#fn;
   }

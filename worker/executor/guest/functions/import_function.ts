@@ -15,7 +15,7 @@ import {
 } from "../modules/module_versions.ts";
 import { importablePackage, isPackages, NO_PACKAGES, preparePackage } from "../modules/package_pins.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "../modules/remote_module_hashes.ts";
-import { noteEvaluated } from "../programs/import_effects.ts";
+import { callingProgram } from "../programs/program.ts";
 import { FunctionLoadError } from "./function_load_error.ts";
 import { localCode } from "./local_code.ts";
 
@@ -100,6 +100,7 @@ export interface Located extends Pick<Imported, "check"> {
 async function locate(url: string, versions: ModuleVersions | undefined): Promise<Located> {
   const own = localCode.getStore()?.specifierOf(url, versions);
   if (own !== undefined) return { specifier: own };
+  if (!url.startsWith("node:") || url === "node:module") callingProgram().hasLoadedState = true;
   if (versions === undefined) checkPresent(url);
   const { web, packages = NO_PACKAGES } = versions ?? {};
   setHooks();
@@ -146,7 +147,6 @@ async function importFunction(
     const located = await locate(url, versions);
     check = located.check;
     exports = await importModule(located.specifier);
-    noteEvaluated(located.specifier);
     await check?.();
   } catch (failure) {
     throw await importError(failure, url, versions);

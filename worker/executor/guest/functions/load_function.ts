@@ -76,6 +76,19 @@ export function isForPython(fn: TaskFunction): boolean {
   return forPython.has(fn);
 }
 
+const timeZones = new WeakMap<TaskFunction, string>();
+
+/** Returns the time zone of a loaded function's program; undefined if the function does not say. */
+export function timeZoneOf(fn: TaskFunction): string | undefined {
+  return timeZones.get(fn);
+}
+
+function withZoneOf(inner: TaskFunction | undefined, fn: TaskFunction): TaskFunction {
+  const zone = inner && timeZoneOf(inner);
+  if (zone !== undefined) timeZones.set(fn, zone);
+  return fn;
+}
+
 export { FunctionLoadError };
 
 /** The fields of a function body. */
@@ -100,7 +113,7 @@ export function loadFunction(
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
     const make = loadFunction(fields["body"], checks);
     actorClasses.set(String(id), classesOf(make));
-    return withClasses(place.makerOf(String(id), make), classesOf(make));
+    return withZoneOf(make, withClasses(place.makerOf(String(id), make), classesOf(make)));
   }
   if (kind === "actor-call") return withClasses(place.callerOf(String(id)), actorClasses.get(String(id)));
   if (kind === "actor-drop") {
@@ -115,6 +128,8 @@ export function loadFunction(
   }
   if (kind === PREVIEW) return previewOf as TaskFunction;
   const fn = loadUserFunction(body, fields, checks, hash);
+  // A Python program can't name its zone.
+  if (kind !== "fused" && !isForPython(fn)) timeZones.set(fn, String(fields["time_zone"] ?? "UTC"));
   return classes instanceof Uint8Array ? withClasses(fn, programClasses(classes, fields, checks)) : fn;
 }
 
@@ -168,8 +183,10 @@ function expectVariables(names: unknown): void {
   for (const name of Array.isArray(names) ? names : []) callingProgram().expected.add(name);
 }
 
-/** Matches source that may import a module other than Node's. Its imports must be tracked. */
-const IMPORT = /\bimport\s*\((?!\s*["']node:)/;
+/** Matches source that may load a module other than Node's. */
+const IMPORT = /\bimport\s*\((?!\s*["']node:)|\bcreateRequire\b/;
+/** Matches a function that may keep a cache on itself. All programs in a thread get the same instance. */
+const USES_OWN_PROPERTY = /\bfunction\s+([\w$]+)[^]*?(?<![\w$.])\1\s*[.[]/;
 
 function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: string): TaskFunction {
   const { kind, name, source, stops } = fields;
@@ -186,6 +203,7 @@ function loadSource(fields: Fields, checks: CheckSnippets | undefined, hash: str
   const url = `task:${encodeURIComponent(name)}/${hash.slice(0, 16)}`;
   const local = localCode.getStore();
   if (local === undefined && IMPORT.test(source)) setHooks();
+  if (IMPORT.test(source) || USES_OWN_PROPERTY.test(source)) callingProgram().hasLoadedState = true;
   const names = TASK_NAME.test(source) ? TASK_NAMES : {};
   const made = checks !== undefined && isStopPoints(stops, source.length)
     ? evaluate(name, source, stops, checks, url, names)
@@ -212,7 +230,7 @@ function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunc
     steps.map((call) => ({ call, onlyReads: inputUseOfFunction(call).sharing !== "none" })),
   );
   inputUses.set(fn, useOfChain(steps.map(inputUseOfFunction)));
-  return fn;
+  return withZoneOf(steps[0], fn);
 }
 
 function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunction {
@@ -234,7 +252,8 @@ function loadCached(fields: Fields, checks: CheckSnippets | undefined): TaskFunc
     return await tasks.run(args, { call, checkStop });
   };
   inputUses.set(fn, { ...useOfChain(functions.map(inputUseOfFunction)), sharing: "none" });
-  return withClasses(fn, functions[0] && classesOf(functions[0])); // all functions of a program have the same
+  const [first] = functions; // all functions of a program have the same classes and zone
+  return withZoneOf(first, withClasses(fn, first && classesOf(first)));
 }
 
 function decodeBody(body: Uint8Array): Fields {

@@ -90,16 +90,20 @@ export function isArrayIterationIntact(): boolean { // hot: per task
   }
 }
 
-/** A snapshot of the built-ins, taken at construction. */
+/** A snapshot of the built-ins. */
 export class Builtins {
-  readonly #owners: readonly Owner[];
-  readonly #slots: readonly Slot[];
+  #owners!: readonly Owner[];
+  #slots!: readonly Slot[];
   /** `Object.prototype` is first, then the prototypes of typed arrays. */
-  readonly #watched: readonly Watched[];
-  readonly #isIntact: () => boolean;
+  #watched!: readonly Watched[];
+  #isIntact!: () => boolean;
 
-  /** Records the built-ins. */
   constructor() {
+    this.record();
+  }
+
+  /** Takes the snapshot again, after this package has replaced built-ins itself. */
+  record(): void {
     this.#owners = findOwners();
     this.#slots = this.#owners.flatMap(slotsOf);
     this.#watched = watchedOf(this.#owners);

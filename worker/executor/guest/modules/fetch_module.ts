@@ -8,13 +8,6 @@ import { importModule, moduleUrl } from "../../../../runtime/modules/import_modu
 const STOPPED = "fetched, and not run";
 const STOP = moduleUrl(`throw "${STOPPED}";`);
 
-const PREFIX = moduleUrl(`import ${JSON.stringify(STOP)};`);
-
-/** Whether `url` is that of a module that {@linkcode fetchModule} has made. */
-export function isFetcher(url: string): boolean {
-  return url.startsWith(PREFIX);
-}
-
 /** Starts the modules that {@linkcode download} makes. */
 const DOWNLOADER = moduleUrl("/* download */");
 const DOWNLOADED = "downloaded, and not loaded";

@@ -1,51 +1,27 @@
-/** Tells `programs/import_effects.ts` which modules are imported or required, and by whom. */
+/** Records which modules have imported or required something, and so have bound their dependencies. */
 
 import { Module } from "node:module";
 import { pathToFileURL } from "node:url";
-import { packageModule } from "../../../../runtime/modules/package_files.ts";
-import { importedAs, noteDependency, noteUse } from "../programs/import_effects.ts";
-import { isFetcher } from "./fetch_module.ts";
 
-/** The modules that import on behalf of all programs. Functions sent as source count as the second. */
-const LOADERS = ["runtime/modules/import_module.ts", "worker/executor/guest/functions/load_function.ts"]
-  .map((path) => packageModule(path));
+const importers = new Set<string>();
 
-let isInTask = (): boolean => false;
-
-/** Sets the test for code that a task has started. Deno resolves only dynamic imports in such a context. */
-export function findTaskContextBy(test: () => boolean): void {
-  isInTask = test;
-}
-
-/** Records what the hook `resolve` has found. */
+/** Records that the module at the URL `parent` imports `url`. */
 export function trackImport(parent: string, url: string): void {
-  if (isFetcher(url) || isFetcher(parent)) return;
-  const isNested = !LOADERS.includes(parent);
-  if (isInTask()) noteUse(url, isNested);
-  if (isNested) noteDependency(parent, url);
+  if (!url.startsWith("node:")) importers.add(parent);
 }
 
-/** Records that the CommonJS module `parent` is about to require `url`. */
-export function trackRequired(parent: unknown, url: string): void {
-  noteUse(url, true);
-  const { filename } = (parent ?? {}) as { filename?: string | null };
-  if (filename) noteDependency(importedAs(filename), url);
+/** Whether a module in the folder at this URL has imported or required something. */
+export function hasImportsBelow(folder: string): boolean {
+  return importers.values().some((url) => url.startsWith(folder));
 }
 
 /** Patches `require`, which the hooks don't see. Call it once. */
 export function trackRequire(): void {
-  type Load = (request: string, parent: unknown, isMain?: boolean) => unknown;
-  const loader = Module as unknown as Record<"_load" | "_resolveFilename", Load>;
+  type Load = (request: string, parent?: { filename?: string | null } | null, isMain?: boolean) => unknown;
+  const loader = Module as unknown as { _load: Load };
   const load = loader._load.bind(loader);
   loader._load = (request, parent, isMain) => {
-    try {
-      if (!Module.isBuiltin(request)) {
-        const path = loader._resolveFilename(request, parent, isMain) as string;
-        trackRequired(parent, importedAs(pathToFileURL(path).href));
-      }
-    } catch {
-      // `load` reports a file that can't be found.
-    }
+    if (parent?.filename && !Module.isBuiltin(request)) importers.add(pathToFileURL(parent.filename).href);
     return load(request, parent, isMain);
   };
 }

@@ -1,7 +1,7 @@
 /**
  * Imports local modules in the version that a client saw. The version is added to the module's URL as a query
  * parameter. That keeps different versions of a module apart, and a module that did not change is loaded only
- * once for each program. The parameter ends with a number for the program, so programs share no instance.
+ * once.
  */
 
 import { createHash } from "node:crypto";
@@ -13,7 +13,6 @@ import type { Packages } from "../../../../runtime/modules/installed_packages.ts
 import { readText } from "../../../../runtime/modules/local_files.ts";
 import { compiledModule, isTypeScript } from "../../../../runtime/modules/source_maps.ts";
 import { noteModuleState } from "../guards/cancellation_checks.ts";
-import { callingProgram } from "../programs/program.ts";
 import { fetchModule, stopDownloader } from "./fetch_module.ts";
 import { standInFor, standInSource } from "../pending_work/file_modules.ts";
 import { trackImport, trackRequire } from "./import_tracking.ts";
@@ -45,8 +44,6 @@ export interface ModuleVersions {
   readonly web?: WebPins;
   /** The packages that the modules import. */
   readonly packages?: Packages;
-  /** The number of the program whose instances of the modules are meant. It is not sent. */
-  readonly program?: number;
 }
 
 interface Upload {
@@ -74,8 +71,7 @@ const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
  * Registers a function's module versions, and returns the versioned URL of `url`. Importing that URL fails if
  * the worker's file differs from the client's.
  */
-export async function versionedUrl(url: string, sent: ModuleVersions): Promise<string> {
-  const versions = { ...sent, program: callingProgram().number };
+export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
   const versioned = withVersion(url, versions);
   const met = known.get(versioned);
   if (met !== undefined && (met.upload !== undefined || versions.texts === undefined)) return versioned;
@@ -127,14 +123,14 @@ export async function importFailure(failure: unknown): Promise<unknown> {
   }
 }
 
-function withVersion(url: string, { files, program }: ModuleVersions): string {
+function withVersion(url: string, { files }: ModuleVersions): string {
   const version = Object.hasOwn(files, url) ? files[url]?.[0] : undefined;
-  return version ? `${url}${url.includes("?") ? "&" : "?"}version=${version}-${program}` : url;
+  return version ? `${url}${url.includes("?") ? "&" : "?"}version=${version}` : url;
 }
 
 /** Removes the version parameter from all URLs in a message. */
 export function withoutVersions(text: string): string {
-  return text.replace(/[?&]version=[0-9a-f]{16}-\d+/g, "");
+  return text.replace(/[?&]version=[0-9a-f]{16}/g, "");
 }
 
 /** Registers the module hooks, once. They add versions to imports, and track imports. */
@@ -239,7 +235,7 @@ function requiredFile(url: string, asker: string): VersionedFile | undefined {
   const versions = known.get(asker)?.versions;
   const name = versions === undefined ? url : withVersion(url, versions);
   const module = known.get(name);
-  return module && { name, version: name.replace(/-\d+$/, ""), check: () => checkContent(module) };
+  return module && { name, check: () => checkContent(module) };
 }
 
 function checkContent({ url, content }: Known): void {

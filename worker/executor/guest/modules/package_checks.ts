@@ -17,8 +17,8 @@ import {
   type Packages,
 } from "../../../../runtime/modules/installed_packages.ts";
 import { isRange, packageParts, splitBareName } from "../../../../runtime/modules/package_versions.ts";
-import { hasImportsBelow } from "../programs/import_effects.ts";
 import { AFTER_ARCHIVE, CHECK_REGISTRY, IN_USE, NOT_DOWNLOADED } from "./import_errors.ts";
+import { hasImportsBelow } from "./import_tracking.ts";
 import { workerLocks } from "./lock_file_imports.ts";
 
 /** The dependencies to which a package's imports are redirected, by the name that it imports. */
@@ -104,7 +104,7 @@ function checkUnused({ id, folder }: Installed, wanted: Redirects): void {
   if (!passed.has(folder) && !hasImportsBelow(folder)) return;
   throw new Error(
     `${IN_USE} ${id} with other versions of its dependencies than the program has. Import it only by a ` +
-      "literal name, and give programs that run at the same time one lock file",
+      "literal name",
   );
 }
 

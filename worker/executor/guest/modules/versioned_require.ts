@@ -6,7 +6,6 @@
 
 import Module from "node:module";
 import { pathToFileURL } from "node:url";
-import { trackRequired } from "./import_tracking.ts";
 import { types } from "node:util";
 import { type RawFrame, type Stack, withRawStacks } from "../../../../internal/v8/raw_stacks.ts";
 import { isRequiredPath } from "../../../../runtime/modules/require_specifiers.ts";
@@ -15,8 +14,6 @@ import { isRequiredPath } from "../../../../runtime/modules/require_specifiers.t
 export interface VersionedFile {
   /** The versioned URL. */
   readonly name: string;
-  /** What the names of this version have in common for all programs. */
-  readonly version: string;
   /** Throws if the worker's file differs from the client's. */
   readonly check: () => void;
 }
@@ -69,14 +66,13 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
       Boolean,
     );
     if (file === undefined) return asUsual();
-    trackRequired(parent, file.name);
     const known = loaded.get(file.name);
     if (known !== undefined) return known.exports;
     checkOnlyVersion(url, file);
     file.check();
     const isAddon = path.endsWith(".node");
     const exports = isAddon ? asUsual() : loadVersion(path, file, parent);
-    if (isAddon || types.isModuleNamespaceObject(exports)) onlyVersions.set(url, file.version);
+    if (isAddon || types.isModuleNamespaceObject(exports)) onlyVersions.set(url, file.name);
     return exports;
   };
 }
@@ -123,8 +119,8 @@ function loadVersion(path: string, { name }: VersionedFile, parent: Parent): unk
   return module.exports;
 }
 
-function checkOnlyVersion(url: string, { version }: VersionedFile): void {
-  if ((onlyVersions.get(url) ?? version) === version) return;
+function checkOnlyVersion(url: string, { name }: VersionedFile): void {
+  if ((onlyVersions.get(url) ?? name) === name) return;
   throw new Error(
     `Cannot require "${url}": an earlier task required another version of it, and an ES module or a native ` +
       "addon is required only once; restart the worker, or use import for an ES module",

@@ -7,10 +7,15 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { parseEnv } from "node:util";
 import { DistributedError } from "../../../../internal/errors.ts";
-import { isCalledByProgram, noteEffect } from "./import_effects.ts";
+import { type RawFrame, type Stack, withRawStacks } from "../../../../internal/v8/raw_stacks.ts";
 import { callingProgram, type Program } from "./program.ts";
 
 type Overlay = Program["variables"];
+
+const { captureStackTrace } = Error; // tasks may replace it
+const FOLDER = new URL(".", import.meta.url).href;
+/** Number of stack frames in which to look for the code that reads a variable. */
+const FRAMES_MAX = 20;
 
 const { get, toObject } = Deno.env;
 /** Windows ignores the case of names. */
@@ -29,12 +34,7 @@ export function separateEnvironments(): void {
   const write = (name: string, value: string | undefined) => {
     get(name); // checks the name and the permission, as a real write does
     if (value?.includes("\0")) throw new TypeError(`The value of "${name}" contains a NUL character`);
-    const [key, wasSet] = [nameOf(name), read(name) !== undefined];
-    callingProgram().variables.set(key, value);
-    // A module that finds a variable unset usually gives it a default, which must not replace another value.
-    noteEffect(({ variables }) => {
-      if (wasSet || variables.get(key) === undefined) variables.set(key, value);
-    });
+    callingProgram().variables.set(nameOf(name), value);
   };
   const readExpected = (name: string) => {
     const [value, { expected, variables }] = [read(name), callingProgram()];
@@ -56,6 +56,17 @@ export function separateEnvironments(): void {
     }
   };
   passToChildren(own);
+}
+
+/** Whether the code that has called the platform is the program's own, and not that of a package. */
+function isCalledByProgram(): boolean {
+  const urls = withRawStacks(() => {
+    const stack: Stack = {};
+    captureStackTrace(stack);
+    return (stack.stack as readonly RawFrame[]).map((frame) => frame.getScriptNameOrSourceURL() ?? "");
+  }, FRAMES_MAX);
+  const caller = urls?.find((url) => url !== "" && !/^(?:ext|node):/.test(url) && !url.startsWith(FOLDER));
+  return /^task:|[?&]version=/.test(caller ?? "");
 }
 
 /** It is no `TypeError`, because `process.env` takes that for an invalid name, and returns undefined. */
