@@ -6,6 +6,8 @@ import { loadConfig } from "../runtime/config/load.ts";
 import { loadVectors, type Vector } from "../tests/support/protocol/vectors.ts";
 import { SecurityError } from "./material/errors.ts";
 import { asksForTls, configuredSecurity, requiresEncryption } from "./security.ts";
+import { resolve } from "node:path";
+import { withAbsoluteFiles } from "./absolute_files.ts";
 
 function tls(settings: ConfigLayer["settings"]): Config {
   return new Config([{ source: "tls.yaml", settings: { distributed: { comm: { tls: settings } } } }]);
@@ -24,22 +26,25 @@ Deno.test("configuredSecurity reads every setting", () => {
     revoked: ["0a1b"],
     authorization: [{ cn: "worker-*", role: "worker" }],
   }).with({ "distributed.comm.require_encryption": true });
-  assertEquals<unknown>({ ...configuredSecurity(config) }, {
-    requireEncryption: true,
-    tlsCaFile: "ca.pem",
-    tlsCiphers: "ECDHE+AESGCM",
-    tlsMinVersion: "1.3",
-    tlsMaxVersion: "1.3",
-    tlsSchedulerCert: "s.pem",
-    tlsSchedulerKey: "s.key",
-    tlsWorkerCert: "w.pem",
-    tlsWorkerKey: "w.key",
-    tlsClientCert: "c.pem",
-    tlsClientKey: "c.key",
-    tlsCrlFile: "crl.pem",
-    tlsRevoked: ["0a1b"],
-    authorization: { rules: [{ cn: "worker-*", role: "worker" }] },
-  });
+  assertEquals<unknown>(
+    { ...configuredSecurity(config) },
+    {
+      requireEncryption: true,
+      tlsCaFile: "ca.pem",
+      tlsCiphers: "ECDHE+AESGCM",
+      tlsMinVersion: "1.3",
+      tlsMaxVersion: "1.3",
+      tlsSchedulerCert: "s.pem",
+      tlsSchedulerKey: "s.key",
+      tlsWorkerCert: "w.pem",
+      tlsWorkerKey: "w.key",
+      tlsClientCert: "c.pem",
+      tlsClientKey: "c.key",
+      tlsCrlFile: "crl.pem",
+      tlsRevoked: ["0a1b"],
+      authorization: { rules: [{ cn: "worker-*", role: "worker" }] },
+    },
+  );
 });
 
 Deno.test("configuredSecurity does not enable TLS for the built-in settings", () => {
@@ -115,14 +120,20 @@ Deno.test("withConfigured: given fields override the configuration, and a key st
     worker: { cert: "w.pem", key: "w.key" },
     client: { cert: "c.pem", key: "c.key" },
   });
-  assertEquals<unknown>({ ...withConfigured({ tlsClientCert: "mine.pem", tlsMinVersion: "1.2" }, config) }, {
-    tlsCaFile: "ca.pem",
-    tlsMinVersion: "1.2",
-    tlsWorkerCert: "w.pem",
-    tlsWorkerKey: "w.key",
-    tlsClientCert: "mine.pem",
-  });
-  assertEquals({ ...withConfigured(undefined, config) }, { ...configuredSecurity(config) });
+  assertEquals<unknown>(
+    { ...withConfigured({ tlsClientCert: "mine.pem", tlsMinVersion: "1.2" }, config) },
+    {
+      tlsCaFile: resolve("ca.pem"),
+      tlsMinVersion: "1.2",
+      tlsWorkerCert: resolve("w.pem"),
+      tlsWorkerKey: resolve("w.key"),
+      tlsClientCert: "mine.pem",
+    },
+  );
+  assertEquals(
+    { ...withConfigured(undefined, config) },
+    { ...withAbsoluteFiles(configuredSecurity(config)) },
+  );
 });
 
 /** Why a vector is not checked here. */
@@ -180,9 +191,8 @@ Deno.test("configuredSecurity reads variables", () => {
       DASK_DISTRIBUTED__COMM__TLS__MAX_VERSION: "1.2",
     },
   });
-  assertEquals<unknown>({ ...configuredSecurity(config) }, {
-    tlsCaFile: "ca.pem",
-    tlsWorkerCert: "w.pem",
-    tlsMaxVersion: "1.2",
-  });
+  assertEquals<unknown>(
+    { ...configuredSecurity(config) },
+    { tlsCaFile: "ca.pem", tlsWorkerCert: "w.pem", tlsMaxVersion: "1.2" },
+  );
 });
