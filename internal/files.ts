@@ -8,8 +8,8 @@ import { withoutPool } from "./buffer_pool.ts";
 const fs = () => process.getBuiltinModule("node:fs");
 
 /**
- * Operations of `node:fs`. Tests replace them to inject faults. The files may have keys, so `read`, `readSync`
- * and `writeText` keep their contents out of the pool of `Buffer`s.
+ * Operations of `node:fs`. Tests replace them to inject faults. The files may have keys, so `read`,
+ * `readSync` and `writeText` keep their contents out of the pool of `Buffer`s.
  */
 export const files = {
   /** Returns a plain `Uint8Array`, because some methods of `Buffer` behave differently. */

@@ -85,7 +85,7 @@ export function warnNotCached(fn: NamedFunctionBody): void {
 
 const reasons = new WeakMap<Uint8Array, string | null>();
 
-/** Returns why a module that a function imports could change while the function's hash stays, if one could. */
+/** Returns why one of a function's imports can change while its hash stays; undefined if none can. */
 function whyUnpinned(fn: NamedFunctionBody): string | undefined { // hot: per task
   let why = reasons.get(fn.body);
   if (why === undefined) reasons.set(fn.body, why = unpinnedIn(fn.body).next().value ?? null);

@@ -8,7 +8,7 @@ import { failUnstarted, settle } from "../../transitions/transitions.ts";
 
 /** The refusal that is in force. The shell decides it, and removes the workers. */
 export class PythonRefusal implements Feature {
-  /** Null while Python workers are admitted. Its end is a date in a certificate, so no clock jump moves it. */
+  /** Null while Python workers are admitted. Its end is a certificate's, so no clock jump moves it. */
   current: PythonRefused["refusal"] = null;
   readonly #m: SchedulerMachine;
 
