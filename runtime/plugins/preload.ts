@@ -5,7 +5,7 @@
 
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { absolutePath } from "../../internal/absolute_path.ts";
+import { workingDirectory } from "../../internal/absolute_path.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import type { Logger } from "../config/logging.ts";
@@ -25,10 +25,7 @@ export interface PreloadOptions {
 }
 
 /** Validator for {@linkcode PreloadOptions.preload}. */
-export const MODULES: Validator = {
-  ...listOf("modules", text(1, 10_000), 0, 100),
-  resolve: (modules: readonly string[]) => modules.map((module) => located(module)),
-};
+export const MODULES: Validator = listOf("modules", text(1, 10_000), 0, 100);
 /** Validator for {@linkcode PreloadOptions.preloadArgv}. */
 export const ARGV: Validator = listOf("texts", text(0, 10_000), 0, 1000);
 
@@ -60,10 +57,11 @@ export async function preloadPlugins<Host>(
   if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
     throw wrongArgument("There are preload arguments but no modules: omit the arguments, or add preload");
   }
+  const directory = options.preload === undefined ? config.directory : workingDirectory();
   const plugins: AnyPlugin<Host>[] = [];
   for (const module of modules) { // in order: a module may depend on an earlier one
     options.signal?.throwIfAborted();
-    const loading = pluginContext(`The ${nameOf(module)}`, logger)(() => load(module));
+    const loading = pluginContext(`The ${nameOf(module)}`, logger)(() => load(module, directory));
     const plugin = pluginOf<Host>(module, await orAborted(loading, options.signal), argv, logger);
     logger.info(`Loaded ${plugin.name}`);
     plugins.push(plugin);
@@ -73,24 +71,16 @@ export async function preloadPlugins<Host>(
 
 /** Returns the modules that {@linkcode preloadPlugins} imports. */
 export function preloadsOf({ preload }: PreloadOptions, config: Config, section: string): readonly string[] {
-  return preload ??
-    stringsOf(config, `${section}.preload`).map((module) => located(module, config.directory));
-}
-
-/** Makes the path of a module absolute. A Python module keeps its name, which the error quotes. */
-function located(module: string, directory?: string): string {
-  return [URL_SCHEME, PYTHON, PYTHON_MODULE].some((form) => form.test(module))
-    ? module
-    : absolutePath(module, directory);
+  return preload ?? stringsOf(config, `${section}.preload`);
 }
 
 function nameOf(module: string): string {
   return `preload ${module.length > NAME_MAX ? `${module.slice(0, NAME_MAX)}…` : module}`;
 }
 
-async function load(module: string): Promise<Readonly<Record<string, unknown>>> {
+async function load(module: string, directory: string): Promise<Readonly<Record<string, unknown>>> {
   if (PYTHON.test(module)) throw new DistributedError("PRELOAD", `Cannot preload "${module}": ${NO_PYTHON}`);
-  const url = URL_SCHEME.test(module) ? module : pathToFileURL(resolve(module)).href;
+  const url = URL_SCHEME.test(module) ? module : pathToFileURL(resolve(directory, module)).href;
   try {
     return await importModule(url);
   } catch (cause) {

@@ -43,6 +43,8 @@ export interface WorkerStartMessage {
   readonly options: Omit<WorkerOptions, "config" | "plugins" | "signal">;
   /** Instructions for rebuilding the worker's configuration. */
   readonly config: ConfigRecipe;
+  /** The nanny's working directory when it started. Its program may have changed that since. */
+  readonly directory?: string;
   /** Contents of the worker's files that are pipes, which the nanny has already read. */
   readonly pipes?: PipeContents;
   /** The key and certificates, if the nanny has joined by token. The token itself stays in the nanny. */

@@ -4,6 +4,7 @@
  * not import the nanny's shell, because loading that would delay the spawn.
  */
 
+import { workingDirectory } from "../../internal/absolute_path.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
 import { needsPackageFiles, packageModule } from "../../runtime/modules/package_files.ts";
@@ -35,6 +36,8 @@ export interface Launch {
   readonly flags: readonly string[];
   /** Environment variables. Plugins of the nanny may change them. */
   readonly env: Record<string, string>;
+  /** The working directory. */
+  readonly directory: string;
   /** The warm-up that a process can do before it receives its start message. */
   readonly preparation: Preparation;
 }
@@ -51,6 +54,7 @@ export type ProcessListener = Pick<ChildOptions, "onMessage" | "onLine">;
  */
 export async function launchOf(options: NannyOptions, config: Config): Promise<Launch> {
   needsPackageFiles("A nanny");
+  const directory = workingDirectory();
   await Child.checkAllowed();
   const flags = await childFlags({
     needed: ["net", "read"],
@@ -62,7 +66,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     given: options.denoFlags ?? [],
   });
   const env = guarded(await environmentOf(options, config));
-  return { flags, env, preparation: await preparationOf(options, config) };
+  return { flags, env, directory, preparation: await preparationOf(options, config) };
 }
 
 /**

@@ -446,6 +446,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       scheduler: this.#scheduler,
       options: { ...options, ...security !== undefined && { security: forWorker(security) } },
       config: recipeOf(config, launch.env),
+      directory: launch.directory,
       pipes: pipeContents([
         ...commOptions.context?.files ?? [],
         ...config.layers.map(({ source }) => source),

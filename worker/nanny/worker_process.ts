@@ -3,6 +3,7 @@
  * label it in process listings such as `ps`.
  */
 
+import { workingDirectory } from "../../internal/absolute_path.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { announceConfig, configBy } from "../../runtime/config/load.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
@@ -40,11 +41,24 @@ const REPLACEMENT_MS = 30_000;
 /** Whether this process received a SIGTERM, which the nanny never sends. */
 let wasSignalled = false;
 
+/** Makes relative paths, such as those of preloads, mean what they did for the nanny's first worker. */
+function enter(directory: string | undefined): void {
+  if (directory === undefined || directory === workingDirectory()) return;
+  try {
+    Deno.chdir(directory);
+  } catch (error) {
+    logger.warning(
+      `The worker runs in "${workingDirectory()}" instead of "${directory}": ${messageOf(error)}`,
+    );
+  }
+}
+
 /** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
 async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDisposable): Promise<number> {
   const send = (message: FromWorker) => parent.send(message);
   const { scheduler, options, config: recipe, pipes = {}, nanny, identity, trust, ...task } = given;
   adoptPipes(pipes);
+  enter(task.directory);
   const end = new AbortController();
   let worker: ReconnectingWorker;
   try {
