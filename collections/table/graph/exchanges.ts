@@ -178,9 +178,12 @@ export async function byRange(stages: Stages, stage: Stage, key: string, count: 
   ]);
   const annotations = stages.job.annotationsFor("sort", "hint");
   const outputs = await stages.job.run(
-    stages.passes<Output<{ key: string; rows: number }[]>>(sample, "sample", { kind: "rows" }, {
-      annotations,
-    }),
+    stages.passes<Output<{ key: string; rows: number }[]>>(
+      sample,
+      "sample",
+      { kind: "rows" },
+      { annotations },
+    ),
     true,
   );
   // The last position in a sample is close to the number of rows, which stands in for unknown bytes.

@@ -135,6 +135,30 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select k, sum(rows) from (select k, g, count(*) as rows from a group by all) join b using (k) group by k
   select {k: k, s: s}, [g, 1], count(*) from a group by all
   select unnest(list(id order by id)[:2]), g from a group by g`),
+  "keys with several spellings": lines(`
+  select s as origin, s as target, count(*) from a group by grouping sets ((origin), (target))
+  select g, g, grouping(g), count(distinct k) from a group by rollup (1, 2)
+  select g as x, g as y, g + 1, grouping(x, y), sum(id) from a group by cube (x, y) having x is null
+  select k, a.k, count(*) from a join b using (k) group by grouping sets ((k), (a.k))
+  select g as x, g as y, k, grouping(x, y, k), count(*) from a group by rollup ((x, y), k)`),
+  "keys with subqueries": lines(`
+  select id > (select avg(id) from b), count(*) from a group by id > (select avg(id) from b)
+  select a.k in (select k from c), count(*) from a group by k in (SELECT K AS v FROM C)
+  select k in (select k from c), n in (select k from c) from a group by n in (select k from c), k in (select k from c)
+  select count(*) from a group by exists (from b where b.k = a.k) having not exists (from b where b.k = a.k)
+  select (select max(id) from b), count(*) from a group by rollup ((select max(id) from b))
+  select g, g < (select max(g) from b), count(*) from a group by cube (g, g < (select max(g) from b))
+  select grouping(g < (select max(g) from b)), count(*) from a group by rollup (g < (select max(g) from b))
+  select id // (select count(*) from c) as part, sum(id % (select count(*) from c)) from a group by part
+    order by -(id // (select count(*) from c))
+  select id > (from (select max(id) from c)), count(*) from a group by all having id > (from (select max(id) from c))
+  select id % (with w as (from c) select count(*) from w), median(id) from a group by 1
+    qualify rank() over (order by id % (with w as (from c) select count(*) from w)) < 4
+  select id > (select avg(id) from b), max(s collate nocase) > 'b' from a group by id > (select avg(id) from b)
+  select id > (select avg(id) from b), max(columns('^(k|n)$')) from a group by id > (select avg(id) from b)
+  select id < (select max(random()) - 1 from b), count(*) from a group by id < (select max(random()) - 1 from b)
+  select id, (select max(rows) from (select a.id > (select avg(id) from b), count(*) as rows from a
+    where a.k = c.k group by a.id > (select avg(id) from b))) from c`),
   "DISTINCT and windows": lines(`
   select distinct g, l from a
   select distinct g from a order by g desc nulls first limit 2
@@ -259,5 +283,6 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select A.ID, "B".K from A join "B" on A.Id = b.iD
   select null, null as nothing, [], id from a where id < 2
   select -1.0, 1e400::varchar, 9007199254740993, 0.1234567890123456789012345, 1e-7, '\\x00'::blob, id from c
+  select (with v(x) as (values (4)) select x from v), k in (values (1), (2)), ({'it''s': k})."it's" from a
   select /* $1 ? */ '$1 ?', id from c; -- the end`),
 };

@@ -22,6 +22,7 @@ import {
   rewritten,
   type Select,
   type Tree,
+  withKeysRepeated,
 } from "./syntax.ts";
 
 /** `GROUP BY`. An aggregate of all rows has no keys, and one empty set. */
@@ -66,7 +67,8 @@ export function isByRow(tree: Tree): boolean {
  *
  * @throws {Unsplittable} If the meaning of a name is in doubt.
  */
-export function normalFormOf(query: Select, width: number): NormalForm {
+export function normalFormOf(select: Select, width: number): NormalForm {
+  const query = withKeysRepeated(select);
   if (query.cte_map.map.length > 0) throw new Unsplittable("it is recursive");
   const scope = scopeOf(query.from_table);
   const given = query.select_list.flatMap((item) => item.class === "STAR" ? expanded(item, scope) : item);
@@ -79,14 +81,12 @@ export function normalFormOf(query: Select, width: number): NormalForm {
     if (item.alias) aliases.set(folded(item.alias), tree);
     return tree;
   });
-  const itemAt = ({ literal }: Tree) =>
-    literal?.kind === "INTEGER" ? items[Number(literal.text) - 1] : undefined;
   /** In `ORDER BY` and `DISTINCT ON`, a name alone means a column of the result, if there is one. */
   const resolveTerm = (tree: Tree): Tree => {
     const name = tree.column_names?.length === 1 ? folded(tree.column_names[0] as string) : undefined;
     const named = items.filter((_, i) => folded(nameOf(given[i] as Tree)) === name);
     if (new Set(named.map(identityOf)).size > 1) throw new Unsplittable(`several columns are named ${name}`);
-    return itemAt(tree) ?? named[0] ?? resolve(tree);
+    return itemAt(items, tree) ?? named[0] ?? resolve(tree);
   };
 
   const order = (modifierOf(query, "ORDER")?.orders ?? []).flatMap(({ type, null_order, expression }) => {
@@ -103,13 +103,18 @@ export function normalFormOf(query: Select, width: number): NormalForm {
 
   const keys = query.aggregate_handling === "FORCE_AGGREGATES"
     ? keysOfAll(items)
-    : query.group_expressions.map((tree) => itemAt(tree) ?? resolve(tree));
+    : query.group_expressions.map((tree) => itemAt(items, tree) ?? resolve(tree));
   const isGrouped = keys.length + query.group_sets.length > 0 || having !== null ||
     ownNodesOf([items, qualify, distinct, order]).some(isAggregate);
   const sets = query.group_sets.length > 0 ? query.group_sets : [[...keys.keys()]];
   const grouping = isGrouped ? withDistinctKeys({ keys, sets }) : undefined;
   const limit = modifierOf(query, "LIMIT");
   return { from: query.from_table, where, grouping, having, qualify, items, aliases, distinct, order, limit };
+}
+
+/** Returns the item that a term of `GROUP BY` or `ORDER BY` means, if the term is a position. */
+export function itemAt(items: readonly Tree[], { literal }: Tree): Tree | undefined {
+  return literal?.kind === "INTEGER" ? items[Number(literal.text) - 1] : undefined;
 }
 
 function nameOf({ alias, column_names }: Tree): string {
@@ -187,11 +192,26 @@ function keysOfAll(items: readonly Tree[]): Tree[] {
   return keys;
 }
 
+/**
+ * Merges the keys that are spellings of one expression.
+ *
+ * @throws {Unsplittable} If a set has only some of them. DuckDB keeps these apart, and an item then reads one
+ * of them depending on its alias and position.
+ */
 function withDistinctKeys({ keys, sets }: Grouping): Grouping {
-  const distinct = new Map(keys.map((key) => [identityOf(key), key]));
-  const positions = keys.map((key) => [...distinct.keys()].indexOf(identityOf(key)));
+  const spellings = [...Map.groupBy(keys.keys(), (i) => identityOf(keys[i] as Tree)).values()];
   return {
-    keys: [...distinct.values()],
-    sets: sets.map((set) => [...new Set(set.map((i) => positions[i] as number))].sort((a, b) => a - b)),
+    keys: spellings.map(([first]) => keys[first as number] as Tree),
+    sets: sets.map((given) => {
+      const set = new Set(given);
+      return spellings.flatMap((positions, key) => {
+        const count = positions.filter((i) => set.has(i)).length;
+        if (count === 0) return [];
+        if (count < positions.length) {
+          throw new Unsplittable("its grouping sets have one key under two names");
+        }
+        return [key];
+      });
+    }),
   };
 }

@@ -41,7 +41,7 @@ export interface Tree {
   readonly orders?: readonly OrderTerm[];
 
   // Subqueries
-  readonly subquery?: { readonly node: Query };
+  readonly subquery?: { readonly node: Query } | undefined;
   readonly subquery_type?: string;
   readonly comparison_type?: string;
 
@@ -64,6 +64,8 @@ export interface Tree {
   readonly isParameter?: boolean;
   /** For `IN`: the relation that has the values of its subquery; see `subqueries.ts`. */
   readonly valuesIn?: string;
+  /** Equal for the copies of a subquery in a key, of which only one has `subquery`; see `repeated_keys.ts`. */
+  readonly keySubquery?: number | undefined;
 }
 
 /** A term of `ORDER BY`. */
@@ -232,6 +234,28 @@ export function rewritten<T extends Part>(root: T, replace: (node: Tree) => Tree
   return replaced(root, (part) => isQuery(part) ? part : isExpression(part) ? replace(part) : undefined);
 }
 
+/** Replaces the expressions in the clauses that can read the keys of `GROUP BY`, innermost first. */
+export function rewrittenAfterWhere(query: Select, replace: (node: Tree) => Tree): Select {
+  const visit = <T extends Part>(root: T): T => rewritten(root, (node) => replace(mapChildren(node, visit)));
+  const { group_expressions, select_list, having, qualify, modifiers } = query;
+  return { ...query, ...visit({ group_expressions, select_list, having, qualify, modifiers }) };
+}
+
+/** Returns a query in which all copies of a key's subquery have it again, with the same tables. */
+export function withKeysRepeated(query: Select): Select {
+  if (query.group_expressions.length === 0 && query.aggregate_handling === "STANDARD_HANDLING") return query;
+  const originals = new Map(
+    ownNodesOf(Object.values(query)).filter(({ subquery }) => subquery).map((
+      node,
+    ) => [node.keySubquery, node]),
+  );
+  return rewrittenAfterWhere(query, (node) => {
+    const { keySubquery, alias = "", child = null } = node;
+    if (keySubquery === undefined) return node;
+    return { ...originals.get(keySubquery) as Tree, alias, child, keySubquery: undefined };
+  });
+}
+
 function isPart(value: unknown): value is Part {
   return typeof value === "object" && value !== null && !isRawJSON(value);
 }
@@ -283,7 +307,10 @@ function printable(node: Tree): Tree {
 
 /** Returns the SQL of a query. */
 export async function printQuery(session: Session, node: Query): Promise<string> {
-  const json = JSON.stringify({ error: false, statements: [{ node }] });
+  const json = JSON.stringify(
+    { error: false, statements: [{ node }] },
+    (_, value) => value?.type === "SELECT_NODE" ? withKeysRepeated(value) : value,
+  );
   const [[text] = []] = await session.rows(`select json_deserialize_sql(${literal(json)})`);
   return String(text);
 }
