@@ -6,7 +6,7 @@
  */
 
 import { dirname } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/js_runtime_compat.ts";
 import { journalDamaged, journalTooNew, journalUnusable } from "./errors.ts";
@@ -74,8 +74,8 @@ export class SqliteDatabase {
     try {
       transaction(db, "IMMEDIATE", () => {
         if (pragma(db, "user_version") < SCHEMA_VERSION) db.exec(`PRAGMA user_version = ${SCHEMA_VERSION}`);
-        const remove = db.prepare("DELETE FROM facts WHERE kind = ? AND key = ? RETURNING crc");
-        const insert = db.prepare("INSERT INTO facts VALUES (?, ?, ?, ?)");
+        const remove = prepared(db, "DELETE FROM facts WHERE kind = ? AND key = ? RETURNING crc");
+        const insert = prepared(db, "INSERT INTO facts VALUES (?, ?, ?, ?)");
         let count = 0, sum = 0;
         for (const { kind, key: plainKey, value } of changes) {
           const key = JSON.stringify(plainKey);
@@ -89,7 +89,7 @@ export class SqliteDatabase {
           count++;
           sum = (sum + crc) >>> 0;
         }
-        db.prepare("UPDATE summary SET count = count + ?, crc_sum = (crc_sum + ?) % 4294967296")
+        prepared(db, "UPDATE summary SET count = count + ?, crc_sum = (crc_sum + ?) % 4294967296")
           .run(count, sum);
       });
     } catch (error) {
@@ -135,11 +135,11 @@ export class SqliteDatabase {
       const free = pragma(db, "freelist_count");
       if (free <= Math.max(SPARE_PAGES, pragma(db, "page_count") / 4)) return;
       try {
-        db.prepare("PRAGMA incremental_vacuum").all(); // `exec` would stop after one page
+        prepared(db, "PRAGMA incremental_vacuum").all(); // `exec` would stop after one page
       } catch (error) {
         if (!/disk is full/.test(messageOf(error))) throw error;
         for (let left = free; left > 0; left -= SPARE_PAGES) {
-          db.prepare(`PRAGMA incremental_vacuum(${SPARE_PAGES})`).all();
+          prepared(db, `PRAGMA incremental_vacuum(${SPARE_PAGES})`).all();
         }
       }
     } catch {
@@ -181,13 +181,24 @@ function connect(file: string, readOnly: boolean): DatabaseSync {
   return db;
 }
 
+/** The statements of each connection, by their SQL. */
+const statements = new WeakMap<DatabaseSync, Map<string, StatementSync>>();
+
+/**
+ * Prepares a statement once for each connection. Only a full garbage collection frees a statement, and V8 does
+ * not count its native memory. The journal's thread has so little other garbage that they would pile up.
+ */
+function prepared(db: DatabaseSync, sql: string): StatementSync {
+  return statements.getOrInsertComputed(db, () => new Map()).getOrInsertComputed(sql, () => db.prepare(sql));
+}
+
 /** Whether the file is empty, or has only the header that setting `auto_vacuum` commits. */
 function isBlank(db: DatabaseSync): boolean {
   return pragma(db, "page_count") <= 1 && pragma(db, "schema_version") === 0;
 }
 
 function pragma(db: DatabaseSync, name: string): number {
-  return Number(db.prepare(`PRAGMA ${name}`).get()?.[name]);
+  return Number(prepared(db, `PRAGMA ${name}`).get()?.[name]);
 }
 
 function transaction<T>(db: DatabaseSync, mode: "DEFERRED" | "IMMEDIATE", body: () => T): T {
@@ -210,18 +221,18 @@ function versionsOf(name: string, db: DatabaseSync): Omit<JournalContents, "rows
     return found;
   };
   const schemaVersion = checked("schema", pragma(db, "user_version"), SCHEMA_VERSION);
-  const stored = db.prepare("SELECT payload_version FROM summary").get()?.["payload_version"];
+  const stored = prepared(db, "SELECT payload_version FROM summary").get()?.["payload_version"];
   return { schemaVersion, payloadVersion: checked("payload", Number(stored), PAYLOAD_VERSION) };
 }
 
 function contentsOf(name: string, db: DatabaseSync): JournalContents {
   return transaction(db, "DEFERRED", () => {
     const versions = versionsOf(name, db);
-    const verdict = String(db.prepare("PRAGMA integrity_check(1)").get()?.["integrity_check"]);
+    const verdict = String(prepared(db, "PRAGMA integrity_check(1)").get()?.["integrity_check"]);
     if (verdict !== "ok") throw journalDamaged(name, `SQLite reports "${verdict.split("\n").at(-1)}"`);
     const rows: JournalRow[] = [];
     let sum = 0;
-    for (const { kind, key, crc, value } of db.prepare("SELECT kind, key, crc, value FROM facts").all()) {
+    for (const { kind, key, crc, value } of prepared(db, "SELECT kind, key, crc, value FROM facts").all()) {
       const bytes = value ?? new Uint8Array(); // `node:sqlite` may store an empty array as NULL
       const isTyped = typeof kind === "string" && typeof key === "string" && bytes instanceof Uint8Array;
       if (!isTyped || checksum(kind, key, bytes) !== crc) {
@@ -230,7 +241,7 @@ function contentsOf(name: string, db: DatabaseSync): JournalContents {
       rows.push({ kind, key: JSON.parse(key), value: bytes });
       sum = (sum + crc) >>> 0;
     }
-    const summary = db.prepare("SELECT count, crc_sum FROM summary").get();
+    const summary = prepared(db, "SELECT count, crc_sum FROM summary").get();
     if (summary?.["count"] !== rows.length) {
       throw journalDamaged(name, `it has ${rows.length} rows, but should have ${summary?.["count"]}`);
     }
