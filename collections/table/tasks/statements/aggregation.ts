@@ -4,7 +4,7 @@
  */
 
 import type { Schema, Work } from "../common/contract.ts";
-import { folded, identifier, named, select, STATE } from "../common/sql_text.ts";
+import { columnOf, folded, identifier, named, select, STATE } from "../common/sql_text.ts";
 import { type Catalog, haveSameTypes, unlessRefused } from "./catalog.ts";
 import { calledBy, isAggregate } from "./functions.ts";
 import { keysOf } from "./modifiers.ts";
@@ -17,6 +17,7 @@ import {
   callOf,
   caseOf,
   identityOf,
+  mentionsOf,
   parseExpression,
   print,
   reference,
@@ -27,6 +28,14 @@ import {
 /** Aggregates whose result shows the order of their rows. */
 const KEEPS_ORDER =
   /^(?:list|array_agg|string_agg|group_concat|listagg|first|last|any_value|arbitrary|json_group_\w+)$/;
+
+/** The most arguments that `GROUPING` takes. */
+const GROUPING_KEYS_MAX = 63;
+/**
+ * The most distinct aggregates in one step. Each has a hash table, for which DuckDB takes 2.5 MiB even without
+ * rows, and adds a column to the rows of all others.
+ */
+const DISTINCT_CALLS_MAX = 32;
 
 /** An aggregation of columns. */
 interface Aggregation {
@@ -73,10 +82,16 @@ export async function planAggregates(catalog: Catalog, rows: Rows, form: NormalF
     isOrdered: catalog.isOrdered(rows.from) &&
       calls.items.some((call) => KEEPS_ORDER.test(calledBy(call)) && call.order_bys?.orders.length === 0),
   };
-  const draft = hasOnlyDistinctAndStates(aggregation)
-    ? await planDistinctAggregates(catalog, await before.plan(rows), aggregation)
-    : await planGroups(catalog, await before.plan(rows), aggregation);
+  const draft = await planAggregation(catalog, await before.plan(rows), aggregation);
   return { from: catalog.tableOf(draft), where, values, qualify };
+}
+
+function planAggregation(catalog: Catalog, input: Draft, aggregation: Aggregation): Promise<Draft> {
+  return (hasOnlyDistinctAndStates(aggregation) ? planDistinctAggregates : planGroups)(
+    catalog,
+    input,
+    aggregation,
+  );
 }
 
 function isGrouping({ type }: Tree): boolean {
@@ -124,14 +139,20 @@ async function splitOf(
     );
   }
   // The null of a key that is rolled up must not meet a null in the data.
-  const [names, set] = [keys.map(identifier), `${STATE}set`];
-  const marks = sets.length > 1 ? [named(`grouping(${names.join(", ")})`, set)] : [];
+  const names = keys.map(identifier);
+  const rolledUp = sets.length > 1 ? slicesOf(names, GROUPING_KEYS_MAX) : [];
+  const markNames = rolledUp.map((_, i) => `${STATE}set_${i}`);
+  const marks = rolledUp.map((slice, i) => named(`grouping(${slice.join(", ")})`, markNames[i] as string));
   const states = halves.map(({ partial }, i) => named(partial, STATE + i));
   const totals = halves.map(({ total }, i) => named(total, calls[i]?.alias as string));
   const partial = `${select([...names, ...marks, ...states])} ${groupBy(sets)}`;
-  const final = `${select([...names, ...totals])} ${groupBy([sets.length > 1 ? [...keys, set] : keys])}`;
+  const final = `${select([...names, ...totals])} ${groupBy([[...keys, ...markNames]])}`;
   const isSame = haveSameTypes(result, await catalog.describeClauses(input, partial, final));
   return isSame ? { partial, final: [final] } : undefined;
+}
+
+function slicesOf<T>(items: readonly T[], length: number): T[][] {
+  return [...Map.groupBy(items, (_, i) => Math.floor(i / length)).values()];
 }
 
 function groupBy(sets: Aggregation["sets"]): string {
@@ -157,7 +178,9 @@ async function planDistinctAggregates(
   aggregation: Aggregation,
 ): Promise<Draft> {
   const { keys, calls } = aggregation;
+  const batches = slicesOf(calls.filter(({ distinct }) => distinct), DISTINCT_CALLS_MAX);
   const [before, others] = [new Projection(catalog), calls.filter(({ distinct }) => !distinct)];
+  if (batches.length > 1) return await planBatches(catalog, rows, aggregation, [others, ...batches]);
   for (const { name } of rows.schema) before.add(reference(name), name);
   const values = new Projection(catalog);
   const columns = calls.map(({ distinct, filter, arguments: [first] = [] }) => {
@@ -175,11 +198,49 @@ async function planDistinctAggregates(
     shownKeys: [aggregation.shownKeys, "the distinct values"].filter(Boolean).join(", "),
   });
   // In the sets of the others, `x` is null, which these aggregates ignore.
-  const isOwnSet = await parseExpression(catalog.session, `${mark} = ${2 ** names.length - 1}`);
+  const isOwnSet = await parseExpression(catalog.session, `bit_count(${mark}) = ${names.length}`);
   const second = calls.map((call, i) => {
     const [name, column] = [call.alias as string, columns[i]];
     if (column !== undefined) return aliased(callOf(calledBy(call), reference(column)), name);
-    return { ...callOf("max", reference(name)), filter: isOwnSet, alias: name };
+    // With `FILTER`, DuckDB would give each aggregate a buffer for the arguments of all.
+    return aliased(callOf("max", caseOf(isOwnSet, reference(name))), name);
   });
   return await planGroups(catalog, first, { ...aggregation, calls: second });
+}
+
+/** Plans an aggregation for each batch of calls, on the same stored rows, and one that merges their groups. */
+async function planBatches(
+  catalog: Catalog,
+  rows: Draft,
+  aggregation: Aggregation,
+  batches: readonly (readonly Tree[])[],
+): Promise<Draft> {
+  const { keys } = aggregation;
+  const [from, parts] = [catalog.tableOf(rows), [] as Draft[]];
+  for (const calls of batches.filter(({ length }) => length > 0)) {
+    const own = new Projection(catalog);
+    for (const name of new Set([...keys, ...mentionsOf(calls)])) own.add(reference(name), name);
+    parts.push(
+      await planAggregation(catalog, await own.plan({ from, where: null }), { ...aggregation, calls }),
+    );
+  }
+  const schema = parts.flatMap((part, i) => part.schema.slice(i === 0 ? 0 : keys.length));
+  const clauses = parts.map((part) =>
+    select(
+      schema.map(({ name, type }) =>
+        named(columnOf(part.schema, name) ? identifier(name) : `null::${type}`, name)
+      ),
+    )
+  );
+  const all: Draft = {
+    work: { kind: "concat", clauses },
+    schema,
+    inputs: parts.map((part) => catalog.read(part)),
+    name: "union",
+    description: "",
+    approximate: (steps) => steps.flatMap(({ approximate }) => approximate),
+  };
+  // Each result is null in the rows of the other batches.
+  const calls = aggregation.calls.map(({ alias = "" }) => aliased(callOf("max", reference(alias)), alias));
+  return await planGroups(catalog, all, { ...aggregation, calls });
 }

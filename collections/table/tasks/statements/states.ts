@@ -3,7 +3,7 @@
 import type { Schema } from "../common/contract.ts";
 import { applied, emptyQuery, folded, select } from "../common/sql_text.ts";
 import type { Session } from "../engine/session.ts";
-import { print, type Tree } from "./syntax.ts";
+import { mentionsOf, print, type Tree } from "./syntax.ts";
 
 /**
  * The aggregates whose state is small, and does not depend on the order of rows. DuckDB also exports the
@@ -36,7 +36,9 @@ export async function halvesOf(session: Session, call: Tree, input: Schema, colu
     return { partial: await print(session, call), total: `${name}(${column})` };
   }
   const state = await print(session, { ...call, export_state: true });
-  const like = applied(emptyQuery(input), select([state]));
+  // Only its own columns, or the SQL of all aggregates would grow with the square of their number.
+  const names = new Set(mentionsOf(call));
+  const like = applied(emptyQuery(input.filter(({ name }) => names.has(name))), select([state]));
   const [plain] = await session.typesOfQuery(like);
   return {
     partial: `${state}::${plain}`,
