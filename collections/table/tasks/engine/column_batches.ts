@@ -11,6 +11,8 @@ const BATCH_ROWS = 65_536;
  * Above this size they come one by one, since DuckDB needs several times as much memory for the array.
  */
 const JSON_BYTES_MAX = 8 * 1024 * 1024;
+/** The query for such an array binds all columns of the table. Each takes as long as this many strings. */
+const STRINGS_PER_COLUMN = 4;
 
 /** Yields the binding's values of each column of a temporary table, which has these types. */
 export async function* batchesIn(
@@ -27,7 +29,8 @@ export async function* batchesIn(
   );
   for (const [first, last, ...bytes] of batches as [bigint, bigint, ...(bigint | null)[]][]) {
     const batch = `${rows} where rowid between ${first} and ${last}`;
-    const isJson = (i: number) => (bytes[i] ?? Infinity) <= JSON_BYTES_MAX;
+    const isLong = last - first >= types.length * STRINGS_PER_COLUMN;
+    const isJson = (i: number) => isLong && (bytes[i] ?? Infinity) <= JSON_BYTES_MAX;
     const columns = await valuesOf(session, batch, names.map((name, i) => isJson(i) ? undefined : name));
     for (const [i, name] of names.entries()) if (isJson(i)) columns[i] = await textsOf(session, batch, name);
     yield columns;

@@ -1,6 +1,7 @@
 /** Writes and reads pieces: the files in which the rows of a Table wait between tasks. */
 
 import { statSync } from "node:fs";
+import { sum } from "../../../../internal/sum.ts";
 import { rowHash } from "../common/comparison.ts";
 import type { Schema, Size } from "../common/contract.ts";
 import { cast, emptyQuery, identifier, literal, named, select, VALUE_BYTES } from "../common/sql_text.ts";
@@ -111,17 +112,13 @@ export async function summarize(
   approximate: readonly string[],
   group = "0",
 ): Promise<Map<number, Summary>> {
-  const lengths = schema.flatMap(({ name, type }) => {
-    const length = lengthOf(identifier(name), type);
-    return length === undefined ? [] : [`coalesce(sum(${length}), 0)`];
-  });
-  const rows = await session.rows(
-    `select ${group}, count(*), ${[`count(*) * ${schema.length * VALUE_BYTES}`, ...lengths].join(" + ")},
-      sum(${rowHash(schema, approximate)}) from (${query}) group by all`,
-  );
-  return new Map(rows.map(([key, count, bytes, hashes]) => [Number(key), {
+  const lengths = schema.flatMap(({ name, type }) => lengthOf(identifier(name), type) ?? []);
+  // The sums are added here, because each `+` would deepen the expression, and DuckDB limits that depth.
+  const sums = [rowHash(schema, approximate), ...lengths].map((value) => `sum(${value})`);
+  const rows = await session.rows(`${select([group, "count(*)", ...sums])} from (${query}) group by all`);
+  return new Map(rows.map(([key, count, hashes, ...bytes]) => [Number(key), {
     rows: Number(count),
-    bytes: Number(bytes),
+    bytes: Number(count) * schema.length * VALUE_BYTES + sum(bytes, Number),
     checksum: Number(BigInt.asIntN(32, (hashes ?? 0n) as bigint)),
   }]));
 }
