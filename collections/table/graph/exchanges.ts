@@ -40,6 +40,11 @@ const SPREAD = { partitions: 8, share: 1 / 4 };
  * limit.
  */
 const PACKED_SHARE = 1 / 3;
+/**
+ * The query of a task may have a reader for each split, whose plan takes memory outside of DuckDB's limit,
+ * however few rows it reads. These are the bytes of a reader and of each of its columns, and the most for all.
+ */
+const READERS = { bytes: 64 * 1024, columnBytes: 6 * 1024, bytesMax: 32 * 1024 * 1024 };
 /** The number of keys that a sort samples for each new partition. */
 const SAMPLES_PER_PARTITION = 64;
 /** The length at which a sampled key is cut, in hexadecimal digits. */
@@ -79,11 +84,13 @@ export function partsFor({ job, limits }: Stages, sides: readonly Stage[]): numb
  * Divides items into consecutive runs of up to `limit` bytes, that one task can take.
  *
  * @param least If fewer runs would do, it makes about this many, of similar sizes.
+ * @param longest The most items in a run, if that is less than for any task.
  */
 export function runsBySize<T extends { readonly bytes: number }>(
   items: readonly T[],
   limit: number,
   least = 1,
+  longest = Infinity,
 ): T[][] {
   const [runs, fair]: [T[][], number] = [[], bytesOf(items) / least];
   let [filled, before] = [0, 0];
@@ -91,11 +98,25 @@ export function runsBySize<T extends { readonly bytes: number }>(
     const last = runs.at(-1);
     filled += item.bytes;
     const fits = filled <= limit && (runs.length >= least || before + item.bytes / 2 <= runs.length * fair);
-    if (last !== undefined && fits && last.length < BRANCHES_MAX) last.push(item);
+    if (last !== undefined && fits && last.length < Math.min(longest, BRANCHES_MAX)) last.push(item);
     else [filled] = [item.bytes, runs.push([item])];
     before += item.bytes;
   }
   return runs;
+}
+
+/** Returns the most splits of which one task may read the columns `schema`. */
+export function splitsMax(schema: Schema): number {
+  return Math.ceil(READERS.bytesMax / (READERS.bytes + schema.length * READERS.columnBytes));
+}
+
+/** Returns the most partitions of a scan that one task may read, if it reads files. */
+function partitionsMax(scan: Stage): number | undefined {
+  const [{ formats, partitions }] = scan.branches as [Branch];
+  const [input, format] = Object.entries(formats)[0] as [string, InputFormat];
+  if (format.kind !== "files") return undefined;
+  const splits = partitions.reduce((most, data) => Math.max(most, data[input]?.length ?? 0), 1);
+  return Math.floor(splitsMax(format.schema) / splits);
 }
 
 /** Returns a stage with the same rows in one partition, and in their order. */
@@ -112,9 +133,9 @@ export function gathered(stages: Stages, stage: Stage, name: string): Stage {
   }, name);
 }
 
-/** Like {@linkcode gathered}, but the one task reads files itself. */
+/** Like {@linkcode gathered}, but the one task reads files itself, unless they are too many. */
 export function inOneTask(stages: Stages, stage: Stage, name: string): Stage {
-  const isDirect = stage.isScan && (readsFiles(stage) || lengthOf(stage) <= BRANCHES_MAX);
+  const isDirect = stage.isScan && lengthOf(stage) <= (partitionsMax(stage) ?? BRANCHES_MAX);
   return isDirect ? regrouped(stages, stage, (partitions) => [partitions]) : gathered(stages, stage, name);
 }
 
@@ -133,7 +154,7 @@ export function packed(stages: Stages, stage: Stage): Stage {
   return regrouped(stages, stage, (partitions) => {
     const average = estimate / partitions.length;
     const sized = partitions.map((data, i) => ({ data, bytes: stage.stored?.[i]?.bytes ?? average }));
-    return runsBySize(sized, limit, least).map((run) => run.map(({ data }) => data));
+    return runsBySize(sized, limit, least, partitionsMax(stage)).map((run) => run.map(({ data }) => data));
   });
 }
 

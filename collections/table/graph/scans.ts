@@ -5,7 +5,7 @@ import { fromBytes } from "../../common/tasks/pieces.ts";
 import type { Split } from "../../formats/common/format.ts";
 import type { Detail } from "../../formats/parquet/parquet_reader.ts";
 import { sum } from "../../../internal/sum.ts";
-import { runsBySize } from "./exchanges.ts";
+import { runsBySize, splitsMax } from "./exchanges.ts";
 import type { Stage, Stages } from "./stages.ts";
 import type { Step } from "../tasks/common/contract.ts";
 import { folded, VALUE_BYTES } from "../tasks/common/sql_text.ts";
@@ -37,6 +37,7 @@ export async function scanOf(stages: Stages, step: Reader, all: readonly Pack[])
     blocks,
     job.keepsPartitions ? 0 : blockSize ?? PACKING.bytes,
     limits.partitions ?? PACKING.partitions,
+    splitsMax(step.schema),
   );
   const data = runs.length > 0 ? runs.map((run) => run.map(({ pack }) => pack)) : [[]];
   const read = data.flat();
