@@ -22,10 +22,14 @@ const COLUMNS = {
 /** The number of rows in each file of each table. All have the same columns. */
 const FILES = { a: [20, 0, 1, 24], b: [9, 21], c: [6, 5, 7], one: [1], nothing: [0] };
 
-/** Writes a folder of Parquet files for each table into `folder`. The `seed` chooses their values. */
+/**
+ * Writes a folder of Parquet files for each table into `folder`. The `seed` chooses their values, and the number
+ * of files of the table `many`, which have a row each.
+ */
 export async function writeAwkwardTables(folder: string, seed = 0): Promise<void> {
   using reference = await openReference();
-  for (const [table, counts] of Object.entries(FILES)) {
+  const many = new Array<number>(20 * (1 + seed % 20)).fill(1);
+  for (const [table, counts] of Object.entries({ ...FILES, many })) {
     const items = Object.entries(COLUMNS).map(([name, [type, ...values]]) => {
       const choice = `md5_number(concat('${seed} ${table} ${name} ', range)) % ${values.length}`;
       return `[${values.map((value) => `(${value})::${type}`)}][1 + abs(${choice})::integer] as ${name}`;

@@ -42,14 +42,21 @@ const integer = (sql: string): Value => ({ sql, kind: "integer" });
 const familyOf = (kind: Kind) => kind === "number" ? "integer" : kind;
 const listOf = (values: readonly Value[]) => values.map(({ sql }) => sql).join(", ");
 
-/** Returns a statement. `below(n)` chooses a whole number from 0 to `n - 1`. */
-export function randomStatement(below: (count: number) => number): string {
+/**
+ * Returns a statement.
+ *
+ * @param below Chooses a whole number from 0 to `count - 1`.
+ * @param widest The length that one of its lists of columns, aggregates or keys may have.
+ */
+export function randomStatement(below: (count: number) => number, widest: number): string {
   const pick = <T>(items: readonly T[]) => items[below(items.length)] as T;
   const oneOf = <T>(...makers: (() => T)[]) => pick(makers)();
   const rarely = (oneIn: number) => below(oneIn) === oneIn - 1;
   const some = <T>(most: number, make: () => T) => Array.from({ length: 1 + below(most) }, make);
   const ctes: (Relation & { name: string })[] = [];
   let [aliases, tablesLeft] = [0, 5];
+  // They are slow, so a statement has at most one long list, and reads the table of many files at most once.
+  let [hasLongList, hasManyFiles] = [false, false];
 
   const ofKind = (columns: readonly Value[], kind: Kind) => columns.filter((one) => one.kind === kind);
   const anInteger = (columns: readonly Value[]) => pick(ofKind(columns, "integer"));
@@ -70,6 +77,10 @@ export function randomStatement(below: (count: number) => number): string {
       const cte = pick(ctes);
       return named(cte.name, cte);
     }
+    if (!hasManyFiles && rarely(40)) {
+      hasManyFiles = true;
+      return aliased("many", KINDS);
+    }
     return aliased(rarely(30) ? pick(["one", "nothing"]) : pick(["a", "b", "c"]), KINDS);
   }
 
@@ -82,6 +93,17 @@ export function randomStatement(below: (count: number) => number): string {
       () => of.kind === "integer" ? `${of.sql} % 3` : of.kind === "text" ? `lower(${of.sql})` : of.sql,
     );
     return { sql, kind: of.kind };
+  }
+
+  /** Usually returns no values, and else up to `widest` different ones, which are often all of one kind. */
+  function longList(columns: readonly Value[], oneIn: number): Value[] {
+    if (hasLongList || !rarely(oneIn)) return [];
+    hasLongList = true;
+    const sources = rarely(2) ? columns : ofKind(columns, pick(columns).kind);
+    return Array.from({ length: widest - below(Math.ceil(widest * pick([0.25, 1]))) }, (_, i) => {
+      const { sql, kind } = pick(sources);
+      return { sql: `case when ${anInteger(columns).sql} % ${i + 2} <> 1 then ${sql} end`, kind };
+    });
   }
 
   function filter(columns: readonly Value[]): string {
@@ -112,6 +134,14 @@ export function randomStatement(below: (count: number) => number): string {
     if (!rarely(4)) return equality();
     return oneOf(
       () => `${equality()} and ${equality()}`,
+      () =>
+        [
+          equality(),
+          ...longList(ofKind(left, "integer"), 8).map(({ sql }) =>
+            `${sql} is not distinct from ${anInteger(right).sql}`
+          ),
+        ]
+          .join(" and "),
       () => pair(left, right).join(" is not distinct from "),
       () => `(${equality()} or ${equality()})`,
       () => pair(left, right).join(" < "),
@@ -194,23 +224,29 @@ export function randomStatement(below: (count: number) => number): string {
     };
   }
 
-  function aggregate(columns: readonly Value[]): Value {
-    const { sql, kind } = expression(columns);
+  /** @param kinds The number of aggregates to choose from: with 1 all are distinct, with 6 all can be split. */
+  function aggregate(columns: readonly Value[], { sql, kind } = expression(columns), kinds = 8): Value {
     const only = () => rarely(5) ? ` filter (where ${filter(columns)})` : "";
-    return oneOf<Value>(
+    const makers: (() => Value)[] = [
+      () => integer(`count(distinct ${sql})${only()}`),
       () => integer(`count(*)${only()}`),
       () => integer(`count(${sql})`),
       () => integer(`sum(${anInteger(columns).sql})${only()}`),
       () => ({ sql: `${pick(["min", "max"])}(${sql})${only()}`, kind }),
-      () => integer(`count(distinct ${sql})${only()}`),
       () => integer(`sum(distinct ${anInteger(columns).sql})`),
       () => ({ sql: `quantile_disc(${sql}, 0.5)`, kind }),
       () => ({ sql: `first(${sql} order by ${sql} desc)`, kind }),
-    );
+    ];
+    return oneOf(...makers.slice(0, kinds));
   }
 
   function window(columns: readonly Value[], shared: Value): Value {
-    const keys = oneOf(() => [shared], () => [shared, pick(columns)], () => [expression(columns)], () => []);
+    const keys = oneOf(
+      () => [shared],
+      () => [shared, pick(columns), ...longList(columns, 20)],
+      () => [expression(columns)],
+      () => [],
+    );
     const partition = keys.length > 0 ? `partition by ${listOf(keys)}` : "";
     const call = pick(["count(*)", "rank()", "dense_rank()", `sum(${anInteger(columns).sql})`]);
     return integer(`${call} over (${partition}${rarely(2) ? ` order by ${pick(columns).sql}` : ""})`);
@@ -225,11 +261,28 @@ export function randomStatement(below: (count: number) => number): string {
   const limit = () => ` limit ${pick([5, 1, 20, 9])}${rarely(3) ? ` offset ${pick([1, 3])}` : ""}`;
 
   function grouped({ sql, columns }: Relation): Relation {
-    const totals = [integer("count(*)"), ...some(2, () => aggregate(columns))];
+    const [values, kinds] = [longList(columns, 16), pick([1, 1, 6, 8])];
+    const totals = [
+      integer("count(*)"),
+      ...some(2, () => aggregate(columns, undefined, values.length > 0 ? 6 : 8)),
+      ...values.map((value) => aggregate(columns, value, kinds)),
+    ];
     const having = rarely(4) ? ` having count(*) ${pick(["> 1", "< 3"])}` : "";
     if (rarely(4)) return block(totals, sql + having);
     const keys = [expression(columns, anInteger(columns)), ...rarely(2) ? [expression(columns)] : []];
-    const by = rarely(5) ? `${pick(["rollup", "cube"])} (${listOf(keys)})` : pick([listOf(keys), "all"]);
+    if (rarely(8)) keys.push(pick(keys));
+    const hasSubquery = tablesLeft > 0 && rarely(8);
+    if (hasSubquery) keys.push(integer(`(${anInteger(columns).sql} < ${scalar(0, columns).sql})::integer`));
+    keys.push(...longList(columns, 30));
+    const isHidden = columns.some(({ sql }) => /\.c\d/.test(sql)); // a column hides an alias
+    const terms = keys.map(({ sql }, i) => !rarely(4) ? sql : isHidden || rarely(2) ? `${i + 1}` : `c${i}`);
+    // The keys after the second are rolled up together, or there would be too many sets.
+    const levels = [...terms.slice(0, 2), ...terms.length > 2 ? [`(${terms.slice(2).join(", ")})`] : []];
+    const by = rarely(4)
+      ? `${pick(["rollup", "cube"])} (${levels.join(", ")})`
+      : hasSubquery || rarely(2)
+      ? terms.join(", ")
+      : "all";
     return block([...keys, ...totals.slice(below(2))], `${sql} group by ${by}${having}`);
   }
 
@@ -259,7 +312,8 @@ export function randomStatement(below: (count: number) => number): string {
     const plain = (modifier: string, more = (_: readonly Value[], __: Value): Value[] => []) => {
       const { sql, columns } = rows(depth);
       const first = expression(columns, anInteger(columns));
-      return block([first, ...some(3, () => expression(columns)), ...more(columns, first)], sql, modifier);
+      const others = [...some(3, () => expression(columns)), ...longList(columns, 50)];
+      return block([first, ...others, ...more(columns, first)], sql, modifier);
     };
     const inner = oneOf(
       () => plain(""),
