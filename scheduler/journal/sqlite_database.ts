@@ -185,8 +185,8 @@ function connect(file: string, readOnly: boolean): DatabaseSync {
 const statements = new WeakMap<DatabaseSync, Map<string, StatementSync>>();
 
 /**
- * Prepares a statement once for each connection. Only a full garbage collection frees a statement, and V8 does
- * not count its native memory. The journal's thread has so little other garbage that they would pile up.
+ * Prepares a statement once for each connection. Only a full garbage collection frees a statement, and V8
+ * does not count its native memory. The journal's thread has so little other garbage that they would pile up.
  */
 function prepared(db: DatabaseSync, sql: string): StatementSync {
   return statements.getOrInsertComputed(db, () => new Map()).getOrInsertComputed(sql, () => db.prepare(sql));

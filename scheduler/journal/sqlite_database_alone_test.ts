@@ -13,7 +13,9 @@ Deno.test("SqliteDatabase.commit leaves no native memory for the garbage collect
   const database = stack.adopt(new SqliteDatabase("j", path), (own) => own.close());
   const row = { kind: "task", key: "x", value: new Uint8Array(8) };
   database.commit([row]);
-  /** Returns the growth of the memory outside V8's heap. These commits write nothing, so no disk slows them. */
+  /**
+   * Returns the growth of the memory outside V8's heap. These commits write nothing, so no disk slows them.
+   */
   const growthBy = (commits: number) => {
     const native = ({ rss, heapTotal } = Deno.memoryUsage()) => rss - heapTotal;
     const before = native();

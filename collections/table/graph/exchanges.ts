@@ -42,7 +42,8 @@ const SPREAD = { partitions: 8, share: 1 / 4 };
 const PACKED_SHARE = 1 / 3;
 /**
  * The query of a task may have a reader for each split, whose plan takes memory outside of DuckDB's limit,
- * however few rows it reads. These are the bytes of a reader and of each of its columns, and the most for all.
+ * however few rows it reads. These are the bytes of a reader and of each of its columns, and the most for
+ * all.
  */
 const READERS = { bytes: 64 * 1024, columnBytes: 6 * 1024, bytesMax: 32 * 1024 * 1024 };
 /** The number of keys that a sort samples for each new partition. */

@@ -23,8 +23,8 @@ const COLUMNS = {
 const FILES = { a: [20, 0, 1, 24], b: [9, 21], c: [6, 5, 7], one: [1], nothing: [0] };
 
 /**
- * Writes a folder of Parquet files for each table into `folder`. The `seed` chooses their values, and the number
- * of files of the table `many`, which have a row each.
+ * Writes a folder of Parquet files for each table into `folder`. The `seed` chooses their values, and the
+ * number of files of the table `many`, which have a row each.
  */
 export async function writeAwkwardTables(folder: string, seed = 0): Promise<void> {
   using reference = await openReference();

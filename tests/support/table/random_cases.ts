@@ -1,6 +1,7 @@
 /**
  * The random statements that tests run. `TABLE_SEED` chooses others, and other tables with up to 400 files.
- * `TABLE_RUNS` sets their number, and `TABLE_WIDTH` the most columns, aggregates or keys in one of their lists.
+ * `TABLE_RUNS` sets their number, and `TABLE_WIDTH` the most columns, aggregates or keys in one of their
+ * lists.
  */
 
 import * as fc from "fast-check";

@@ -224,7 +224,9 @@ export function randomStatement(below: (count: number) => number, widest: number
     };
   }
 
-  /** @param kinds The number of aggregates to choose from: with 1 all are distinct, with 6 all can be split. */
+  /**
+   * @param kinds The number of aggregates to choose from: with 1 all are distinct, with 6 all can be split.
+   */
   function aggregate(columns: readonly Value[], { sql, kind } = expression(columns), kinds = 8): Value {
     const only = () => rarely(5) ? ` filter (where ${filter(columns)})` : "";
     const makers: (() => Value)[] = [

@@ -1,4 +1,6 @@
-/** Tables with thousands of columns or files, and statements with many aggregates or keys, against one DuckDB. */
+/**
+ * Tables with thousands of columns or files, and statements with many aggregates or keys, against one DuckDB.
+ */
 
 import { assert, assertEquals } from "@std/assert";
 import { Client } from "../../../mod.ts";

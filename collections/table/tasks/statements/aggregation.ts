@@ -32,8 +32,8 @@ const KEEPS_ORDER =
 /** The most arguments that `GROUPING` takes. */
 const GROUPING_KEYS_MAX = 63;
 /**
- * The most distinct aggregates in one step. Each has a hash table, for which DuckDB takes 2.5 MiB even without
- * rows, and adds a column to the rows of all others.
+ * The most distinct aggregates in one step. Each has a hash table, for which DuckDB takes 2.5 MiB even
+ * without rows, and adds a column to the rows of all others.
  */
 const DISTINCT_CALLS_MAX = 32;
 
@@ -208,7 +208,9 @@ async function planDistinctAggregates(
   return await planGroups(catalog, first, { ...aggregation, calls: second });
 }
 
-/** Plans an aggregation for each batch of calls, on the same stored rows, and one that merges their groups. */
+/**
+ * Plans an aggregation for each batch of calls, on the same stored rows, and one that merges their groups.
+ */
 async function planBatches(
   catalog: Catalog,
   rows: Draft,

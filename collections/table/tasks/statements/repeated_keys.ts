@@ -1,7 +1,7 @@
 /**
  * Keeps the subqueries of `GROUP BY` keys equal to their copies in other clauses. A key is recognized by its
- * syntax, and the planner gives each subquery tables of its own. So while it does that, only one of the copies
- * has the subquery; `withKeysRepeated` in `syntax.ts` gives it back to the others.
+ * syntax, and the planner gives each subquery tables of its own. So while it does that, only one of the
+ * copies has the subquery; `withKeysRepeated` in `syntax.ts` gives it back to the others.
  */
 
 import { folded } from "../common/sql_text.ts";
@@ -50,7 +50,9 @@ function keysOf({ select_list: items, group_expressions: keys, aggregate_handlin
   ];
 }
 
-/** Returns a text that is the same for subqueries that DuckDB takes for equal, without the left side of `IN`. */
+/**
+ * Returns a text that is the same for subqueries that DuckDB takes for equal, without the left side of `IN`.
+ */
 function spellingOf({ subquery, subquery_type, comparison_type }: Tree): string {
   const used = new Set(mentionsOf(subquery).map(folded));
   return JSON.stringify([subquery, subquery_type, comparison_type], function (key, value) {

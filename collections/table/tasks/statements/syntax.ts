@@ -64,7 +64,9 @@ export interface Tree {
   readonly isParameter?: boolean;
   /** For `IN`: the relation that has the values of its subquery; see `subqueries.ts`. */
   readonly valuesIn?: string;
-  /** Equal for the copies of a subquery in a key, of which only one has `subquery`; see `repeated_keys.ts`. */
+  /**
+   * Equal for the copies of a subquery in a key, of which only one has `subquery`; see `repeated_keys.ts`.
+   */
   readonly keySubquery?: number | undefined;
 }
 
