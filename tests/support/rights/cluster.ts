@@ -107,9 +107,11 @@ export class RightsCluster implements AsyncDisposable {
     this.roots = [read("ca.pem"), read("worker-issuer.pem")];
     const config = this.file("scheduler.yaml");
     const leaked = fingerprint256(parseCertificate(pair("leaked").cert).raw);
+    // The table has a column for Python workers, which the revocation would keep out.
+    const lines = `$&$1  revoked: ["${leaked}"]\n$1  unsafe-python-workers: true\n`;
     Deno.writeTextFileSync(
       config,
-      read("scheduler.yaml").replace(/^( +)tls:\n/m, `$&$1  revoked: ["${leaked}"]\n`),
+      read("scheduler.yaml").replace(/^( +)tls:\n/m, lines),
     );
     this.scheduler = await this.#serve(() =>
       Scheduler.start({ host: "127.0.0.1", port: 0, config, dashboardAddress: "127.0.0.1:0" })
