@@ -13,7 +13,7 @@ import { openDatabase } from "../../support/table/database.ts";
 import { assertSameAs, assertSameRows, openReference } from "../../support/table/reference.ts";
 
 const listOf = (length: number, item: (i: number) => string) => Array.from({ length }, (_, i) => item(i));
-const distinctCounts = (length: number) => listOf(length, (i) => `count(distinct id % ${i + 2})`);
+const distinctCounts = (length: number) => listOf(length, (i) => `count(distinct (id % ${i + 2})::varchar)`);
 const KEYS = listOf(70, (i) => `nullif(g + ${i}, 70)`);
 
 const STATEMENTS = {
