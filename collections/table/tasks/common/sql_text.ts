@@ -64,9 +64,15 @@ export function folded(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
+/** Whether DuckDB takes two names for the same. */
+export function isSameName(a: string, b: string): boolean {
+  // hot: per pair of columns, so the cheap tests come first
+  return a.length === b.length && a.toUpperCase() === b.toUpperCase() && folded(a) === folded(b);
+}
+
 /** Returns the column that `name` means. */
 export function columnOf<T extends Pick<Column, "name">>(schema: readonly T[], name: string): T | undefined {
-  return schema.find((column) => folded(column.name) === folded(name));
+  return schema.find((column) => isSameName(column.name, name));
 }
 
 /** Returns a `select` clause. SQL has no rows without columns, so an empty one gets a placeholder. */

@@ -1,6 +1,6 @@
 /** Finds the column that a name means. Where that is in doubt it gives up, which only costs speed. */
 
-import { columnOf, folded } from "../common/sql_text.ts";
+import { columnOf, folded, isSameName } from "../common/sql_text.ts";
 import { coalesceOf, type From, reference, type Tree } from "./syntax.ts";
 
 /** A column of `FROM`. */
@@ -71,9 +71,9 @@ export function mergedColumns(join: From, left: Scope, right: Scope): [Visible, 
 
 /** Returns the one column that `name` or `table.name` means. */
 export function lookUp({ columns }: Scope, path: readonly string[]): Visible | undefined {
-  const [name, qualifier, more] = path.map(folded).reverse();
+  const [name = "", qualifier, more] = path.map(folded).reverse();
   const found = columns.filter(({ name: own, source, isMerged }) =>
-    folded(own) === name &&
+    isSameName(own, name) &&
     (qualifier === undefined ? !isMerged : source !== undefined && folded(qualifierOf(source)) === qualifier)
   );
   return found.length === 1 && more === undefined ? found[0] : undefined;
