@@ -1,11 +1,11 @@
 /**
- * What waits for something to start: whole programs, a new cluster's first map, the threads of short programs
- * and of actors. Prints one JSON object with the seconds of each workload. It uses only the public API, so
- * `compare_revisions.ts` can run it on any revision.
+ * What waits for something to start: whole programs, a new cluster's first map, the threads of short programs,
+ * of overlapping ones and of actors. Prints one JSON object with the seconds of each workload. It uses only
+ * the public API, so `compare_revisions.ts` can run it on any revision.
  */
 
 import { fileURLToPath } from "node:url";
-import { Client, LocalCluster } from "../mod.ts";
+import { Client, LocalCluster, remoteModule } from "../mod.ts";
 
 const increment = (x: number) => x + 1;
 const indices = (length: number) => Array.from({ length }, (_, i) => i);
@@ -65,6 +65,25 @@ await measure("20 short programs, one after the other", async () => {
   }
   return true;
 });
+const { isIdentifierStart } = remoteModule<typeof import("acorn")>("npm:acorn@8.19.2");
+for (const [kind, fn] of Object.entries({ "a package": isIdentifierStart, "only source": increment })) {
+  await using stack = new AsyncDisposableStack();
+  const clients = await Promise.all(indices(8).map(async () => stack.use(await cluster.connectClient())));
+  const task = fn as (code: number) => unknown;
+  const mapped = async (client: Client, count: number) =>
+    (await client.gather(client.map(task, indices(count)))).at(-1) === task(count - 1);
+  const measureEach = (name: string, work: (client: Client) => Promise<boolean>) =>
+    measure(
+      `8 programs at once with ${kind}, ${name}`,
+      async () => (await Promise.all(clients.map(work))).every(Boolean),
+    );
+  await measureEach("their first 100 tasks", (client) => mapped(client, 100));
+  await measureEach("5,000 tasks each", (client) => mapped(client, 5000));
+  await measureEach("200 tasks each, one at a time", async (client) => {
+    for (const i of indices(200)) if (await client.submit(task, i).result() !== task(i)) return false;
+    return true;
+  });
+}
 await using client = await cluster.connectClient();
 await client.gather(client.map(increment, indices(100))); // until the spent threads have been replaced
 await measure("10 actors, created concurrently", async () => {
