@@ -126,10 +126,11 @@ Deno.test("closure refuses what would not work as it does locally", WITHOUT_SYS,
   let count = 0;
   const other = Math.random();
   assertThrows(() => closure({ count }, () => count++), FunctionSourceError, 'it assigns to "count"');
+  const sum = () => count + other;
   assertThrows(
     () => closure({ count }, () => count + other),
     FunctionSourceError,
-    "closure({ count, other }, ()=>count + other)",
+    `closure({ count, other }, ${sum})`,
   );
   const helper = () => other;
   assertThrows(() => closure({ helper }, () => helper()), FunctionSourceError, "closure({ other }, helper)");

@@ -6,10 +6,12 @@ import { from } from "../../bag.ts";
 import { delayed, DistributedError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { mode } from "../support/fixtures/modes.ts";
+import { startRole } from "../support/processes.ts";
 
 Deno.test("A task fails if it reads a variable that its program has and its worker lacks", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
-  await cluster.addWorker({ nthreads: 1, executor: "processes" });
+  const flags = [cluster.scheduler.address, "--no-nanny", "--nthreads", "1"];
+  await using _worker = startRole("worker.ts", flags, ["--allow-env"]);
   const { client } = cluster;
   const read = () => Deno.env.get("MODES_TEST_DRY");
   const functions = [
@@ -25,7 +27,7 @@ Deno.test("A task fails if it reads a variable that its program has and its work
   ] as (() => unknown)[];
   for (const fn of functions) assertEquals(await client.submit(fn).result(), fn(), String(fn));
 
-  Deno.env.set("MODES_TEST_DRY", "1"); // the task process has started without it
+  Deno.env.set("MODES_TEST_DRY", "1"); // the worker has started without it
   using _ = { [Symbol.dispose]: () => Deno.env.delete("MODES_TEST_DRY") };
   const fails = (run: () => Promise<unknown>) => assertRejects(run, DistributedError, "MODES_TEST_DRY");
   for (const fn of functions) {

@@ -215,6 +215,23 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await ann.submit(where).result(), first);
   });
 
+  Deno.test(`A shared thread outlives a program, unless that has left state, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const first = await cluster.client.submit(where).result();
+    for (let i = 0; i < 2; i++) {
+      await using brief = await cluster.connect();
+      assertEquals(await brief.submit(where).result(), first);
+    }
+    const ann = await cluster.connect();
+    await ann.submit(async (port: number) => {
+      Reflect.set(globalThis, "kept", await Deno.connect({ hostname: "127.0.0.1", port }));
+    }, listener.addr.port).result();
+    using conn = await listener.accept();
+    await ann.close();
+    assertEquals(await conn.read(new Uint8Array(1)), null);
+  });
+
   Deno.test(`A Bag's function counts as its program's, in ${executor}`, async () => {
     await using cluster = await oneThread({ executor });
     const remember = (name: string) => (globalThis as { db?: string }).db ??= name;

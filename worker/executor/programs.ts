@@ -70,17 +70,17 @@ export class Programs {
 }
 
 /**
- * The program that has last used one thread or process. That is spent when the program leaves. One that runs
- * the remaining tasks of a departed program is spent when another program arrives, so that those tasks don't
- * cost a thread each.
+ * The programs that have used one thread or process. It is spent when the last connected one leaves. One that
+ * has only run the remaining tasks of departed programs is spent when another program arrives, so that those
+ * tasks don't cost a thread each.
  */
 export class Tenancy {
   readonly #programs: Programs;
-  #tenant: ProgramId | undefined;
-  /** Whether the tenant was connected when it came. */
-  #wasConnected = false;
-  /** The count of arrivals when the tenant came. */
-  #arrivals = 0;
+  /** The programs that keep it. */
+  #tenants = new Set<ProgramId>();
+  #last: ProgramId | undefined;
+  /** The count of arrivals at the first task. */
+  #arrivals = Infinity;
 
   constructor(programs: Programs) {
     this.#programs = programs;
@@ -88,26 +88,30 @@ export class Tenancy {
 
   /** Whether the thread or process has had a task. */
   get isUsed(): boolean {
-    return this.#tenant !== undefined;
+    return this.#last !== undefined;
   }
 
   /** Whether the thread or process must take no further task. */
   get isSpent(): boolean {
-    return this.#tenant !== undefined && !this.#programs.isConnected(this.#tenant) &&
-      (this.#wasConnected || this.#programs.arrivals > this.#arrivals);
+    const programs = this.#programs;
+    if (this.#tenants.size === 0) return programs.arrivals > this.#arrivals;
+    return !this.#tenants.values().some((one) => programs.isConnected(one));
   }
 
   /** Records a task of `program`, which {@linkcode Programs.note} has seen. */
   add(program: ProgramId): void { // hot: per batch
-    if (program === this.#tenant) return;
-    this.#tenant = program;
-    this.#wasConnected = this.#programs.isConnected(program);
-    this.#arrivals = this.#programs.arrivals;
+    if (program === this.#last) return;
+    const programs = this.#programs;
+    if (!this.isUsed) this.#arrivals = programs.arrivals;
+    this.#last = program;
+    if (!programs.isConnected(program)) return;
+    for (const tenant of this.#tenants) if (!programs.isConnected(tenant)) this.#tenants.delete(tenant);
+    this.#tenants.add(program);
   }
 
-  /** Records that an earlier tenant has left state, so that the latest one could not move in. */
-  returnTo(owner: ProgramId): void {
-    this.#tenant = owner;
-    this.#wasConnected = true;
+  /** Records that it belongs to one program, so that the others no longer keep it. */
+  restrictTo(owner: ProgramId): void {
+    this.#last = owner;
+    this.#tenants = new Set([owner]);
   }
 }

@@ -167,7 +167,10 @@ export const OutcomeKind = {
   selfContained: 5,
   /** Like `success`, for a task whose function was not called, because of a cache. */
   cacheHit: 6,
-  /** The task did not start, because the thread belongs to another program, which `detail` names. */
+  /**
+   * The thread belongs to the program that `detail` names, so the task of another did not start. With the
+   * slot `NOBODY`, the row only names the owner.
+   */
   foreign: 7,
 } as const;
 

@@ -38,7 +38,7 @@ import {
   type PackedTasks,
   TaskField,
 } from "../channel/batch_format.ts";
-import { SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
+import { NOBODY, SECEDED_MAX, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import type { WorkTracker } from "./pending_work/work_tracker.ts";
 import { RunSpans } from "./task/run_spans.ts";
 import { TaskSampler } from "./profiling/task_sampler.ts";
@@ -148,6 +148,8 @@ export class TaskLoop<Large> {
   #lastReceived = this.#program;
   /** Whether code that can change globals has run during this turn. */
   #mayHaveWritten = false;
+  /** Whether earlier programs have had a turn, and the executor knows of no owner. */
+  #isShared = false;
   /** Whether a task that does more than read its inputs has ended since the last `#flushSettled`. */
   #mayHaveMicrotasks = false;
   /** The task that ran last. */
@@ -335,6 +337,7 @@ export class TaskLoop<Large> {
   /** Begins the turn of a task's program. If the thread belongs to another, declines the task instead. */
   #turnTo({ program, slot }: TaskRun): boolean {
     if (!this.#parts.owner.isOwnedBy(this.#program, this.#mayHaveWritten)) {
+      this.#isShared = this.#previous !== undefined;
       this.#program = program;
       this.#mayHaveWritten = false;
       return true;
@@ -343,6 +346,14 @@ export class TaskLoop<Large> {
     if (before === SlotState.queued) this.#outcomes.empty(slot, OutcomeKind.foreign, this.#program.id);
     else this.#outcomes.empty(slot, OutcomeKind.skipped);
     return false;
+  }
+
+  /** Reports an owner unasked. Earlier programs would otherwise keep the thread after it has left. */
+  #reportOwner(): void {
+    if (this.#isUnusable || !this.#parts.owner.isOwnedBy(this.#program, this.#mayHaveWritten)) return;
+    this.#isShared = false;
+    this.#outcomes.empty(NOBODY, OutcomeKind.foreign, this.#program.id);
+    this.flush();
   }
 
   /** Lets the governor free what ended tasks have left. Before a task, its inputs would count as garbage. */
@@ -378,6 +389,7 @@ export class TaskLoop<Large> {
       this.#inspectionTimer = undefined;
       if (this.#isScheduled || this.tasks.awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
+      if (this.#isShared) this.#reportOwner();
       const isIdle = () => !this.#isScheduled && this.tasks.awaited.size === 0;
       this.#parts.governor.whenIdle(isIdle);
       this.#parts.files.whenIdle(isIdle);

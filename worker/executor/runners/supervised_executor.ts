@@ -38,7 +38,7 @@ const NONE: readonly Instruction[] = [];
 
 /** The I/O of one thread or process. `Instruction` describes the methods that have the name of one. */
 export interface RunnerHandle extends SamplerHandle {
-  /** The program that has last used the runner. */
+  /** The programs that have used the runner. */
   readonly tenancy: Tenancy;
   run(tasks: readonly Task[]): void;
   /** Answers with the event `withdrawn`, at once or later. */
@@ -275,7 +275,7 @@ export abstract class SupervisedExecutor<Handle extends RunnerHandle> implements
 
   protected sendFrom(runner: Runner, event: RunnerEvent): void { // hot: per batch
     if (event.op === "outcomes" && event.owner !== undefined) {
-      this.handles.get(runner)?.tenancy.returnTo(event.owner);
+      this.handles.get(runner)?.tenancy.restrictTo(event.owner);
       this.#findSpent();
     }
     this.send({ op: "runner", runner, event });

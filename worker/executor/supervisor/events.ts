@@ -37,7 +37,7 @@ export interface Outcomes {
   readonly slots: number[];
   /** The outcome for each of `slots`; undefined if the task was skipped, because it was withdrawn. */
   readonly outcomes: (ExecutionOutcome | undefined)[];
-  /** The program that owns the runner, if it has declined those of the tasks whose outcome is `withdrawn`. */
+  /** The program that owns the runner, if it says so. It has then declined the tasks that are `withdrawn`. */
   owner?: ProgramId | undefined;
 }
 
@@ -57,7 +57,7 @@ export type RunnerEvent =
   | { readonly op: "client-opened" }
   /** Its ended tasks have left work pending, or that work has finished. */
   | { readonly op: "pending-work"; readonly hasWork: boolean }
-  /** Its program has left. It is replaced soon; at once if `isUrgent`, which frees its memory. */
+  /** Its programs have left. It is replaced soon; at once if `isUrgent`, which frees its memory. */
   | { readonly op: "spent"; readonly isUrgent: boolean }
   /** A process can run no more tasks, and must be killed. */
   | { readonly op: "unusable" }

@@ -62,7 +62,7 @@ export function separateEnvironments(): void {
 function isCalledByProgram(): boolean {
   const urls = withRawStacks(() => {
     const stack: Stack = {};
-    captureStackTrace(stack);
+    captureStackTrace(stack, isCalledByProgram);
     return (stack.stack as readonly RawFrame[]).map((frame) => frame.getScriptNameOrSourceURL() ?? "");
   }, FRAMES_MAX);
   const caller = urls?.find((url) => url !== "" && !/^(?:ext|node):/.test(url) && !url.startsWith(FOLDER));

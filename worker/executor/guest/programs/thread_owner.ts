@@ -27,8 +27,8 @@ export class ThreadOwner {
   }
 
   /**
-   * Whether the thread belongs to the program whose turn it is. Only a task of another program makes the
-   * thread ask, so a single program pays nothing.
+   * Whether the thread belongs to the program whose turn it is. A thread asks only once a second
+   * program has come, so a single one pays nothing.
    *
    * @param mayHaveWritten Whether a task has run during this turn that does more than read its inputs.
    */
