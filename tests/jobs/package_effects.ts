@@ -81,7 +81,7 @@ const INSERT = {
   isIntact: 'Deno.readTextFileSync(DIR + "/inserted.db").match(/"row"/g).length === 1',
 };
 
-const TWO_CURES = /if it is a setting, move it into the function; if it is an effect/;
+const TWO_CURES = /in memory, move it into the function; if it only acts on the outside/;
 
 for (const [name, { call }] of Object.entries(EFFECTS)) {
   Deno.test(`A function is refused if the program's call of its package may have an effect (${name})`, async () => {
@@ -104,6 +104,31 @@ Deno.test("A module's call of a package is not repeated either, also without the
   assertEquals(refused.isIntact, true);
   const cured = await outcomeOf("shell", `const _done = ${call}`, "tasks.ts", NO_INSPECTOR);
   assertEquals(cured, { result: true, isIntact: true });
+});
+
+Deno.test("An effect is not repeated if a function returns its result, or a condition tests it", async () => {
+  const { call = "" } = EFFECTS["shell"] ?? {};
+  const statements = [
+    `const clean = () => ${call}; clean()`,
+    `async function clean() { return await ${call}; } await Promise.all([1].map(() => clean()))`,
+    `if (${call}.code !== 0) throw new Error()`,
+  ];
+  const outcomes = [];
+  for (const statement of statements) outcomes.push(await outcomeOf("shell", statement, "tasks.ts"));
+  assertEquals(outcomes.map(({ isIntact }) => isIntact), [true, true, true]);
+  assertEquals(outcomes.map(({ result }) => TWO_CURES.test(result) || result), [true, true, true]);
+});
+
+Deno.test("A listener that acts is no setting, and a local call of the task is no change", async () => {
+  const cache = 'import Cache from "npm:node-cache@5.1.2"; const cache = new Cache({ checkperiod: 0 });';
+  const task = 'export const task = () => cache.has("a");';
+  const { acts, ...outcomes } = await outcomesOf({
+    acts: [`${cache} cache.on("set", () => cache.flushAll()); ${task}`],
+    logs: [`${cache} cache.on("set", (key) => console.log(key)); ${task}`],
+    warmed: [`${cache} ${task}`, "m.task()"],
+  }, []);
+  assertEquals(outcomes, { logs: "same", warmed: "same" });
+  assertMatch(String(acts), TWO_CURES);
 });
 
 Deno.test("An insert whose result is used is not repeated, and can run as a task", async () => {

@@ -21,6 +21,7 @@ import {
   unknownData,
 } from "./builtin_calls.ts";
 import { classifyCall, EXECUTES } from "./package_calls.ts";
+import { type Callers, followResult } from "./result_uses.ts";
 
 /** The URL that stands for the global object. */
 export const GLOBAL = "node:globalThis";
@@ -86,9 +87,16 @@ export class Externals {
   readonly draws: Map<Value, Step[]> = new Map();
   /** The calls of packages that may be settings or effects. */
   readonly unknownCalls: Map<AnyNode, Call> = new Map();
+  /** The calls of packages that tasks make. */
+  readonly callsOfTasks: Set<AnyNode> = new Set();
+  readonly #callers: Callers;
   readonly #named = new Map<string, Value>();
   readonly #made = new Map<Runner, Map<string, Value>>();
   readonly #homes = new Map<string, Value>();
+
+  constructor(callers: Callers) {
+    this.#callers = callers;
+  }
 
   /** Returns the value that gets the writes to a package, or to the global object. */
   home(url: string): Value {
@@ -196,7 +204,10 @@ export class Externals {
     const isMade = callee.runner !== undefined;
     const { url, path } = callee.base.source as External;
     const isDefaultExport = !isMade && path.every((one) => one === "default");
-    const { kind, use } = classifyCall({ home: homeOf(url), name, isDefaultExport }, call);
+    const destination = followResult(call, this.#callers);
+    const { use, isReturned } = destination;
+    const kind = classifyCall({ home: homeOf(url), name, isDefaultExport }, call, destination);
+    if (call.runner.kind === "tasks") this.callsOfTasks.add(call.node);
     made.field(" arguments").add(argumentsOf(call));
     this.callAll(deepContentsOf(argumentsOf(call), call), { ...call, runner: call.runner.callbacks }, made);
     if (ITERATES.test(name) || /^(?:times|mapValues)$/.test(name)) {
@@ -210,7 +221,9 @@ export class Externals {
     if (parsesCommandLine) call.runner.does("varying", call);
     if (kind === "setting" || kind === "unknown" || parsesCommandLine) {
       note(callee, call, "write", name);
-      if (!isMade) argumentOf(call, 0).each((one) => one.type !== "function" && note(one, call, "write"));
+      if (!isMade && !isReturned) {
+        argumentOf(call, 0).each((one) => one.type !== "function" && note(one, call, "write"));
+      }
     }
     if (kind === "unknown") this.unknownCalls.set(call.node, call);
     if (kind === "effect" || kind === "unknown") {

@@ -3,10 +3,9 @@
  * Workers repeat a call only if it is known to be a setting: any other could delete a file or insert a row.
  */
 
-import type { AnyNode } from "acorn";
-import { identifierOf, isCall, nameOf } from "../../../analysis/functions/ast_helpers.ts";
-import type { ModuleOutline, Site } from "../program/module_outline.ts";
-import { type Call, calleeOf } from "./builtin_calls.ts";
+import { isCall, isFunctionNode, nodesIn, stringOf } from "../../../analysis/functions/ast_helpers.ts";
+import type { Call } from "./builtin_calls.ts";
+import type { Destination } from "./result_uses.ts";
 
 /**
  * What a call is taken to do:
@@ -18,23 +17,22 @@ import { type Call, calleeOf } from "./builtin_calls.ts";
  */
 export type CallKind = "read" | "setting" | "effect" | "unknown";
 
-/**
- * What happens to the result of a call. `kept` is in a variable that nothing reads, and `awaited` is dropped
- * after an `await`.
- */
-export type ResultUse = "used" | "kept" | "dropped" | "awaited";
-
 /** Names that are settings in any package. */
 const SETTINGS = pattern(`
-  use extend config configure defaults locale mixin plugin connect on once addListener addEventListener
+  use extend config configure defaults locale mixin plugin connect
   setOptions? setDefault\\w* setLevel setLogLevel setLocale setMaxListeners
   register(?:Helper|Partial|Plugin|Language|Locale)s? addPlugins?`);
+
+/** Methods that add a listener. */
+const LISTENS = /^(?:on|once|add(?:Event)?Listener)$/;
+/** Callees that only report something. */
+const REPORTS = /^console\.|\b(?:log|trace|debug|info|warn|error)$/;
 
 /** Packages that only compute, so that any call which changes them is a setting. */
 const IN_MEMORY = pattern(`
   ajv(?:-\\w+)? zod yup valibot joi arktype superstruct fast-check immer immutable lodash(?:-es)? ramda
   markdown-it(?:-[\\w-]+)? marked showdown turndown unified remark rehype highlight\\.js prismjs
-  (?:isomorphic-)?dompurify handlebars mustache nunjucks liquidjs eta
+  cheerio fast-xml-parser jsonata bad-words (?:isomorphic-)?dompurify handlebars mustache nunjucks liquidjs eta
   dayjs moment(?:-timezone)? luxon date-fns i18next numeral pluralize slugify
   big\\.js bignumber\\.js decimal\\.js mathjs proj4 ml-[\\w-]+
   minisearch lunr flexsearch fuse\\.js @orama/orama compromise graphology(?:-[\\w-]+)? mnemonist
@@ -71,7 +69,7 @@ const EFFECTS =
   /^(?:assert|expect|(?:each|forEach|times|log|trace|debug|info|warn|error|parse|close|end|destroy|quit|disconnect|release|listen|start|stop)$)|Sync$/;
 /** Names of requests and file operations. They are effects if they are awaited. */
 const REQUESTS =
-  /^(?:exec|run|query|write|send|emit|publish|get|post|put|patch|delete|head|request|fetch|ping|upload|download|copy|move|remove|rm|mkdir|ensure|empty|output|toFile)/;
+  /^(?:exec|run|query|write|send|emit|publish|get|post|put|patch|del|drop|raw|head|request|fetch|ping|upload|download|copy|move|remove|rm|rimraf|append|mkdir|ensure|empty|output|toFile)/;
 /** Methods that each thread must not repeat: they may change the world, or start a series of numbers. */
 export const EXECUTES: RegExp = /^(?:exec|run|query|write|send|emit|publish|seed$)/;
 
@@ -90,21 +88,28 @@ export interface Callee {
 }
 
 /** Classifies a call. */
-export function classifyCall(callee: Callee, call: Call): { kind: CallKind; use: ResultUse } {
+export function classifyCall(callee: Callee, call: Call, { use, chained }: Destination): CallKind {
   const { name } = callee;
-  const { use, chained } = followResult(call);
-  const as = (kind: CallKind) => ({ kind, use });
-  const isSetting = isNamedSetting(callee);
+  const isSetting = isNamedSetting(callee) || (LISTENS.test(name) && isHarmlessListener(call));
   const change = (isSetting || onlyComputes(callee)) && !EXECUTES.test(name) ? "setting" : "unknown";
-  if (use === "used" || use === "kept") {
-    if (changesDespiteResult(call)) return as(change);
-    return as(use === "kept" || EXECUTES.test(name) ? "effect" : "read");
+  if (use !== "dropped" && use !== "awaited") {
+    if (changesDespiteResult(call)) return change;
+    const isForResult = use === "used" || (use === "tested" && onlyComputes(callee));
+    return isForResult && !EXECUTES.test(name) ? "read" : "effect";
   }
-  if (isSetting || AMBIGUOUS.test(name)) return as(change);
+  if (isSetting || AMBIGUOUS.test(name)) return change;
+  const isRequest = call.node.type === "TaggedTemplateExpression" ||
+    [name, ...chained].some((one) => REQUESTS.test(one));
   // What a callback or a task awaits is not part of setting a package up.
-  const isRequest = use === "awaited" &&
-    (call.runner.kind !== "statement" || [name, ...chained].some((one) => REQUESTS.test(one)));
-  return as(isRequest || EFFECTS.test(name) ? "effect" : change);
+  const isAwaitedEffect = use === "awaited" && (isRequest || call.runner.kind !== "statement");
+  return isAwaitedEffect || EFFECTS.test(name) ? "effect" : change;
+}
+
+/** Whether each thread may have a listener: it handles errors, or only logs. */
+function isHarmlessListener({ file, nodes: [event, listener] = [] }: Call): boolean {
+  if (stringOf(event) === "error") return true;
+  if (listener === undefined || !isFunctionNode(listener)) return false;
+  return nodesIn(listener).every((node) => !isCall(node) || REPORTS.test(file.textOf(node.callee)));
 }
 
 /** Whether a call counts as a change even if the program keeps its result. */
@@ -126,41 +131,4 @@ function onlyComputes({ home }: Callee): boolean {
 
 function withoutRegistry(home: string): string {
   return home.replace(/^(?:npm|jsr):/, "");
-}
-
-/**
- * Tells what happens to the result of a call. In a chain of calls, it is that of the last one, and `chained`
- * has the names of the later ones.
- */
-function followResult({ file, node }: Site): { use: ResultUse; chained: string[] } {
-  const chained: string[] = [];
-  let dropped: "dropped" | "awaited" = "dropped";
-  let inner = node;
-  const as = (use: ResultUse) => ({ use, chained });
-  for (const outer of file.ancestorsOf(node)) {
-    if (outer.type === "ExpressionStatement") return as(dropped);
-    if (outer.type === "VariableDeclarator") return as(isUnread(file, outer) ? "kept" : "used");
-    if (outer.type === "AwaitExpression") dropped = "awaited";
-    else if (outer.type === "UnaryExpression" && outer.operator === "void") return as(dropped);
-    else if (outer.type === "ArrowFunctionExpression") {
-      const caller = file.parentOf(outer);
-      const isOfLoop = caller !== undefined && /\.forEach$/.test(file.textOf(calleeOf({ node: caller })));
-      return as(isOfLoop ? dropped : "used");
-    } else {
-      const head = "object" in outer ? outer.object : "callee" in outer ? outer.callee : undefined;
-      const isBranch = (outer.type === "LogicalExpression" && outer.right === inner) ||
-        (outer.type === "ConditionalExpression" && outer.test !== inner);
-      if (head !== inner && !isBranch && !/^(?:Chain|Sequence)Expression$/.test(outer.type)) break;
-      if (isCall(outer)) chained.push(nameOf(outer.callee));
-    }
-    inner = outer;
-  }
-  return as("used");
-}
-
-/** Whether nothing refers to the variable of a declarator, in its own file or another. */
-function isUnread(file: ModuleOutline, declarator: AnyNode & { readonly id: AnyNode }): boolean {
-  const isExported = file.ancestorsOf(declarator)[1]?.type === "ExportNamedDeclaration";
-  return !isExported && identifierOf(declarator.id) !== undefined &&
-    file.bindingOf(declarator.id)?.identifiers.length === 1;
 }

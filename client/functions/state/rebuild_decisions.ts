@@ -90,7 +90,7 @@ function explain({ reason, name, site, input, isChange }: Obstacle): Hindrance {
     case "unknown call":
       return says(
         `${needs}, and workers don't repeat the program's call ${at}, which may be a setting or an effect`,
-        "if it is a setting, move it into the function; if it is an effect, such as a write, " +
+        "if tasks must see what it changes in memory, move it into the function; if it only acts on the outside, such as on a file or a server, " +
           (isChange
             ? "run it as a task: `await client.submit(async () => { await …; }).result()`"
             : "keep its result in a variable: `const _done = …`"),

@@ -320,7 +320,7 @@ class Judgement {
     const isPackage = value.type === "external" || value.runner === undefined;
     // The state inside a package's object belongs to each thread, but the user's code must not count in it.
     const writes = all.filter((write) =>
-      isPackage && ofTasks.has(write.node)
+      isPackage && (ofTasks.has(write.node) || this.#flow.externals.callsOfTasks.has(write.node))
         ? accumulates(write)
         : !this.#isRebuilt(write.runner) || !this.#runsOnce(write, value)
     );

@@ -86,9 +86,9 @@ const IS_MAIN = /^import\.meta\.main$|(?=.*import\.meta\.(?:url|filename)).*(?:a
 
 /** The analysis of a set of files. All others count as external code. */
 export class ValueFlow {
-  readonly externals: Externals = new Externals();
   /** The calls of each function. */
   readonly invocations: Map<AnyNode, Invocation[]> = new Map();
+  readonly externals: Externals = new Externals(this.invocations);
   /** False if the analysis gave up, so that it may have missed anything. */
   isComplete = true;
   readonly #files: ReadonlySet<ModuleOutline>;
