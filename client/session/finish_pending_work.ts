@@ -44,7 +44,7 @@ export async function finishActorCalls(session: Session, cancel: AbortSignal): P
 
 /**
  * Waits for pending work for `PENDING_WORK_MS`, or until `cancel` is aborted. An answer that is due then gets
- * the rest of its own time, because only that shows whether another write follows.
+ * the rest of its own time. If one is still due after that, further writes have followed.
  *
  * @param work What is pending now.
  * @param look Returns what is pending by then.

@@ -268,3 +268,31 @@ Deno.test("Client.close waits for slow answers, and rejects only if a connection
   ]);
   assertEquals(["slow", "published", "last"].map((name) => rows.get(name)), [3, 1, 2]);
 });
+
+Deno.test("Client.close does not wait for a kept connection that only answers pings", async () => {
+  const pongs = Promise.withResolvers<void>();
+  await using stack = new AsyncDisposableStack();
+  let ping = () => {};
+  const server = stack.use(createServer((socket) => {
+    stack.defer(() => void socket.destroy());
+    ping = () => void socket.write("ping");
+    socket.on("error", () => {}).on(
+      "data",
+      (bytes) => String(bytes) === "pong" ? pongs.resolve() : socket.write("ok"),
+    );
+  }));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const client = await cluster.connect();
+  await client.submit(async (port: number) => {
+    const socket = (await import("node:net")).connect(port, "127.0.0.1").on("error", () => {});
+    await new Promise((resolve) => socket.once("data", resolve).write("row"));
+    socket.on("data", () => socket.write("pong"));
+  }, (server.address() as { port: number }).port).result();
+  ping();
+  await pongs.promise;
+  await client.submit(() => {}).result(); // follows the report of pending work, if there is one
+  using log = new LogWatch();
+  await client.close();
+  assertEquals(log.lines.filter((line) => line.includes("Closing waits")), []);
+});

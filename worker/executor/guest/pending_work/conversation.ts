@@ -24,6 +24,8 @@ export class Conversation {
   readonly #name: string;
   readonly #state: ConnectionState;
   #writes = 0;
+  /** What had been received when the last write was found to be done; undefined while it may be pending. */
+  #settled: number | undefined = undefined;
 
   constructor(tracker: WorkTracker, name: string, state: ConnectionState) {
     this.#tracker = tracker;
@@ -35,16 +37,17 @@ export class Conversation {
   noteWrite(): void {
     const state = this.#state;
     const [before, until] = [state.received(), now() + PENDING_WORK_MS];
-    let isChecked = false;
+    // The peer has spoken first on an idle connection, as with a ping. Such replies may never end.
+    const isReply = this.#settled !== undefined && before !== this.#settled && this.#tracker.isIdleAfterTask;
+    if (isReply) return void (this.#settled = before);
     const isTracked = this.#tracker.add(this.#name, () => {
       if (number !== this.#writes) return "done"; // a later write stands for this one
       if (state.isSending()) return "write";
-      if (state.isClosed() || state.received() !== before || now() >= until) return "done";
-      // Each write is reported as one first, which shows a closing client that data is still exchanged.
-      const kind = isChecked ? "answer" : "write";
-      isChecked = true;
-      return kind;
+      if (!state.isClosed() && state.received() === before && now() < until) return "answer";
+      this.#settled = state.received();
+      return "done";
     });
     const number = isTracked ? ++this.#writes : -1;
+    if (isTracked) this.#settled = undefined;
   }
 }

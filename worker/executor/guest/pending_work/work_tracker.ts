@@ -88,6 +88,12 @@ export class WorkTracker {
     this.#post = post;
   }
 
+  /** Whether the calling code's task has ended, and its program is known to have no pending work here. */
+  get isIdleAfterTask(): boolean {
+    const run = this.#origin();
+    return run?.isEnded === true && !this.#reported.has(run.program.id) && this.#unchecked.length === 0;
+  }
+
   /** Whether ended tasks have left operations or timers that may still run their code. */
   get hasLeftovers(): boolean {
     const isOpen = ({ stateOf }: Operation) => stateOf() !== "done";
