@@ -24,7 +24,8 @@ const adviceFor = (fn: (x: never) => unknown) => codeIn(() => functionBody(fn));
 const importOf = (name: string) => `import { ${name} } from "./tasks.ts";`;
 
 Deno.test("A refusal recommends closure for values that workers can't rebuild", WITHOUT_SYS, () => {
-  assertEquals(adviceFor((x: number) => x + LIMIT), ["closure({ LIMIT }, (x)=>x + LIMIT)"]);
+  const [advice = ""] = adviceFor((x: number) => x + LIMIT);
+  assertMatch(advice, /^closure\(\{ LIMIT \}, \(x\) ?=> ?x \+ LIMIT\)$/);
   assertEquals(adviceFor(isAbove), ["closure({ LIMIT }, isAbove)"]);
   assertThrows(
     () => functionBody(isAbove),

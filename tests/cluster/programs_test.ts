@@ -323,6 +323,31 @@ for (const executor of ["threads", "processes"] as const) {
     assert(!realms.has(await cluster.client.submit(realm).result()), "a later program got their realm");
   });
 
+  Deno.test(`Programs that have left keep their threads while they take turns, in ${executor}`, async () => {
+    await using cluster = await oneThread({ executor });
+    const report = async (name: string, step: number) => {
+      await using client = await workerClient();
+      await client.event(`${name}-${step}`).wait();
+      await (await client.queue("realms")).put(
+        (globalThis as { realm?: string }).realm ??= crypto.randomUUID(),
+      );
+      return step + 1;
+    };
+    const queue = await cluster.client.queue("realms");
+    for (const name of ["ann", "bob"]) {
+      await using client = await cluster.connect();
+      let last = client.submit(report, name, 0);
+      for (let step = 1; step < 5; step++) last = client.submit(report, name, last);
+      fireAndForget(last);
+    }
+    const realms = new Set();
+    for (let i = 0; i < 10; i++) {
+      await cluster.client.event(`${i % 2 === 0 ? "ann" : "bob"}-${i >> 1}`).set();
+      realms.add(await queue.get());
+    }
+    assert(realms.size <= 4, `10 tasks ran in ${realms.size} realms`);
+  });
+
   Deno.test(`A task runs on once, while its program leaves and another comes, in ${executor}`, async () => {
     await using cluster = await oneThread({ executor });
     using folder = new Folder();

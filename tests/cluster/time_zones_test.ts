@@ -62,9 +62,9 @@ for (const executor of ["threads", "processes"]) {
 
     await t.step("also in subtasks, actors, Bags, graphs and caches, while other programs run", async () => {
       const all = await Promise.all(
-        ["Asia/Tokyo", "UTC", "America/Lima", "JST-9"].map((zone) => run(INHERITED, zone)),
+        ["Asia/Tokyo", "UTC", "America/Lima", "GMT+3"].map((zone) => run(INHERITED, zone)),
       );
-      assertEquals(all.map(({ hours }) => hours), [9, 0, 19, 9].map((hour) => Array(7).fill(hour)));
+      assertEquals(all.map(({ hours }) => hours), [9, 0, 19, 21].map((hour) => Array(7).fill(hour)));
       assertEquals(all.map(({ changed }) => changed), [1, 1, 1, 1]);
       assertNotEquals(all[0].key, all[1].key);
     });

@@ -112,6 +112,6 @@ export class Tenancy {
   /** Records that it belongs to one program, so that the others no longer keep it. */
   restrictTo(owner: ProgramId): void {
     this.#last = owner;
-    this.#tenants = new Set([owner]);
+    this.#tenants = this.#tenants.intersection(new Set([owner]));
   }
 }

@@ -72,13 +72,15 @@ export class ZoneOffsets {
 /** ISO 8601 without an offset. A date alone is in UTC, and one with a time is local. */
 const ISO = /^(?:\d{4}|[+-]\d{6})(?:-\d\d){0,2}(T\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?$/i;
 /** In other formats: the name of a zone after a number, or an offset after the time. */
-const HAS_ZONE = /\d.*(?<![a-z])(?:utc?|gmt|z|[ecmp][sd]t)(?![a-z])|:.*(?:\+|\s-)|:[\d.]*(?:\s*[ap]m)?-/is;
+const HAS_ZONE =
+  /\d.*(?<![a-z])(?:utc?|gmt|z|[ecmp][sd]t)(?![a-z])|\d:.*(?:\+|\s-)|\d:[\d.]*(?:\s*[ap]m)?-/is;
 
 /** Does what `Date.parse` does in a zone. */
 export function parseLocal(text: string, offsets: ZoneOffsets): number {
   const time = parse(text);
   const iso = ISO.exec(text);
-  const plain = iso === null ? text.replace(/\([^)]*\)?/g, " ") : text; // without comments
+  const plain = iso === null ? text.replace(/\((?:[^()]|\([^()]*\))*\)?/g, " ") : text; // without comments
   if (Number.isNaN(time) || (iso === null ? HAS_ZONE.test(plain) : iso[1] === undefined)) return time;
-  return offsets.fromWallClock(parse(iso === null ? `${plain} UTC` : `${plain}Z`));
+  const local = offsets.fromWallClock(parse(iso === null ? `${plain} UTC` : `${plain}Z`));
+  return Math.abs(local) > TIME_MAX ? NaN : local;
 }
