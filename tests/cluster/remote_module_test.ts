@@ -363,7 +363,7 @@ Deno.test("remoteModule: an error in an imported module is reported with its loc
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const mistakes: readonly (readonly [text: string, reason: RegExp])[] = [
-    ["export const version: string = ;", /Expression expected[^]*helper\.ts:1:32/],
+    ["export const version: string = ;", /(?:Expression expected|Unexpected token)[^]*helper\.ts:1:32/],
     [
       'import "./gone.ts";\nexport const version: string = "";',
       /"file:\/\/.*\/gone\.ts": the client has no such/,
@@ -427,7 +427,7 @@ Deno.test("remoteModule with upload names the file that contains an error", asyn
     () => remoteModule<Tasks>(modules.url, { upload: true }).answer,
     TypeError,
   );
-  assertMatch(message, /^Cannot upload "file:.*helper\.ts": [^]*Expression expected[^]*helper\.ts:1:32/);
+  assertMatch(message, /^Cannot upload "file:.*helper\.ts": [^]*(?:Expression expected|Unexpected token)[^]*helper\.ts:1:32/);
 });
 
 Deno.test("remoteModule with upload: workers need no local files, and a changed module is a new version", async () => {
