@@ -1,7 +1,7 @@
 /**
- * What waits for something to start: whole programs, a new cluster's first map, the threads of short programs,
- * of overlapping ones and of actors. Prints one JSON object with the seconds of each workload. It uses only
- * the public API, so `compare_revisions.ts` can run it on any revision.
+ * What waits for something to start: whole programs, a new cluster's first map, the threads of short
+ * programs, of overlapping ones and of actors. Prints one JSON object with the seconds of each workload. It
+ * uses only the public API, so `compare_revisions.ts` can run it on any revision.
  */
 
 import { fileURLToPath } from "node:url";

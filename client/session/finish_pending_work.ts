@@ -71,9 +71,12 @@ export async function finishPendingWork(
     known: () => ({ count: 1, names: work === null ? [] : [work.description] }),
   }, cancel);
   if (cancel.aborted || work === null || !/^(?:write|answer)$/.test(work.kind)) return undefined;
-  return lostWriteText(
+  const text = lostWriteText(
     `${work.description} had not finished after closing had waited ${PENDING_WORK_MS / 1000} s`,
   );
+  return work.kind === "answer"
+    ? `${text}. If the connection only exchanges heartbeats, close it there`
+    : text;
 }
 
 /** Returns an error message for pending work that has failed, or a write that was cut off. */

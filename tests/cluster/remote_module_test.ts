@@ -427,7 +427,10 @@ Deno.test("remoteModule with upload names the file that contains an error", asyn
     () => remoteModule<Tasks>(modules.url, { upload: true }).answer,
     TypeError,
   );
-  assertMatch(message, /^Cannot upload "file:.*helper\.ts": [^]*(?:Expression expected|Unexpected token)[^]*helper\.ts:1:32/);
+  assertMatch(
+    message,
+    /^Cannot upload "file:.*helper\.ts": [^]*(?:Expression expected|Unexpected token)[^]*helper\.ts:1:32/,
+  );
 });
 
 Deno.test("remoteModule with upload: workers need no local files, and a changed module is a new version", async () => {

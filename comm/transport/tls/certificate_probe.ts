@@ -48,14 +48,16 @@ async function handshake(
 ): Promise<Probe> {
   const { cert, key } = TlsContext.material(context);
   const { promise, resolve } = Promise.withResolvers<Probe>();
-  const socket = withoutPool(() => connect({
-    host: hostname,
-    port,
-    cert,
-    key,
-    rejectUnauthorized: false, // for diagnosis only; see the module comment
-    checkServerIdentity: () => undefined,
-  }));
+  const socket = withoutPool(() =>
+    connect({
+      host: hostname,
+      port,
+      cert,
+      key,
+      rejectUnauthorized: false, // for diagnosis only; see the module comment
+      checkServerIdentity: () => undefined,
+    })
+  );
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const failed = (failure: string): void => resolve({ chain: [], failure });

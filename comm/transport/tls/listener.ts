@@ -115,11 +115,13 @@ class NodeListener implements TlsListener {
   constructor(options: TlsListenOptions, isUnauthenticated: boolean) {
     this.#options = options;
     this.#isUnauthenticated = isUnauthenticated;
-    this.#tls = withoutPool(() => createServer({
-      ...tlsOptions(options.context, options),
-      requestCert: !isUnauthenticated,
-      handshakeTimeout: options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
-    }));
+    this.#tls = withoutPool(() =>
+      createServer({
+        ...tlsOptions(options.context, options),
+        requestCert: !isUnauthenticated,
+        handshakeTimeout: options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
+      })
+    );
     this.#tls.on("secureConnection", (socket: TLSSocket) => this.#secured(socket));
     this.#tls.on("tlsClientError", (error: Error, socket: TLSSocket) => this.#failed(error, socket));
     this.#gate = createTcpServer((raw: Socket) => this.#arrived(raw));
