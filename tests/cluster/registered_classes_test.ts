@@ -13,7 +13,7 @@ Deno.test("registerClass lets instances travel both ways, on threads and in proc
   assertEquals(code, 0, stderr);
 });
 
-Deno.test("A result is encoded as its own program registered it, while another program's task shares the thread", async () => {
+Deno.test("A result is encoded as its own program registered it, while another program's task runs", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   await cluster.addWorker({ nthreads: 1, tasksPerThread: 2 });
   const program = fileURLToPath(import.meta.resolve("../support/fixtures/rival_program.ts"));

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { runtime } from "../../../internal/js_runtime_compat.ts";
-import { captureLog } from "../../../tests/support/logs.ts";
+import { captureLog, LogWatch } from "../../../tests/support/logs.ts";
 import { readModuleGraph } from "./module_graph.ts";
 
 /** Writes files into a temporary folder, which is deleted on disposal. */
@@ -169,14 +169,13 @@ Deno.test("readModuleGraph says why a module's imports are not pinned", async ()
     ["a.ts", `import "https://example.invalid/1.2.3/mod.ts"; import "fs";`, ""],
     ["a.ts", `import "${new URL("../../../task.ts", import.meta.url)}";`, ""],
   ];
-  await captureLog(async () => {
-    for (const [name, text, why] of cases) {
-      await using files = await write({ [name]: text });
-      const unpinned = readModuleGraph(files.url(name))?.unpinned;
-      if (why === "") assertEquals(unpinned, undefined, text);
-      else assertStringIncludes(unpinned ?? "", why, text);
-    }
-  });
+  using _warnings = new LogWatch();
+  for (const [name, text, why] of cases) {
+    await using files = await write({ [name]: text });
+    const unpinned = readModuleGraph(files.url(name))?.unpinned;
+    if (why === "") assertEquals(unpinned, undefined, text);
+    else assertStringIncludes(unpinned ?? "", why, text);
+  }
 });
 
 Deno.test("readModuleGraph follows require calls under any alias", async () => {

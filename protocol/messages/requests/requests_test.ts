@@ -62,6 +62,7 @@ const JOB_LAUNCH = {
   args: kind(same(["--day", ""], []), [ABSENT, "a", [1]]),
   env: kind(same({ DAY_1: "" }, {}), [ABSENT, { DAY: 1 }, { "AWS_*": "" }, { "A,B": "" }]),
   cwd: CWD,
+  time_zone: or(undefined, kind(same("Asia/Tokyo", "Etc/GMT+3"), [":/etc/passwd", 9])),
 };
 const KEY_AND_PROOF = { publicKey: new Uint8Array(91), proof: new Uint8Array(64) };
 const JOINED = { certificates: { worker: "PEM", client: null }, trust: { revoked: [] } };

@@ -545,7 +545,7 @@ export class TaskLoop<Large> {
     const classes = classesOf(functionOf(run));
     const result = classes === undefined
       ? encodeResult(run, value, this.#parts)
-      : classes.encoding(() => encodeResult(run, value, this.#parts), run.program);
+      : classes.encoding(() => encodeResult(run, value, this.#parts));
     if (!(result instanceof FilePayload)) return this.#report(run, ended, typenameOf(value), result);
     // Finish in the next turn, when no stack frame or promise refers to the value.
     this.#written.push({ run, ended, typename: typenameOf(value), result });

@@ -60,8 +60,8 @@ export class ProgramClasses {
   }
 
   /** Returns what `encode` returns. It serializes the result of a task that {@linkcode run} has run. */
-  encoding<T>(encode: () => T, program: Program = callingProgram()): T { // hot: per task
-    const loaded = this.#loaded.get(program);
+  encoding<T>(encode: () => T): T { // hot: per task
+    const loaded = this.#loaded.get(callingProgram());
     return loaded === undefined ? encode() : running.run(loaded.classes, encode);
   }
 
