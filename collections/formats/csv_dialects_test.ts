@@ -147,6 +147,8 @@ Deno.test("readCsv asks whether a first line that is like the rows is the header
       "1,Oslo,NULL\n2,Rome,5\n",
       "1,5\n2,\n3,NA\n4,\n5,6\n",
       "Alien,1979\n1776,1972\nJaws,1975\n",
+      "1,2\n3,2024-01-01\n",
+      "a,15-Jan-24\nb,16-Jan-24\n",
       "Ann,12\nBob,14b\nCy,3\nDi,5\n",
     ];
     for (const text of texts) await assertRejects(() => read(text), Error, QUESTION, text);
@@ -166,6 +168,7 @@ Deno.test("readCsv asks whether a first line that is like the rows is the header
       "id,2024\n1,2\n",
       "name,2024\nAnn,good\n",
       "NA,inf\n1,2\n",
+      "name,2025\nAnn,\nBob,\n",
       ",name\n0,Ann\n",
       ",2024\n0,5\n",
       "age,0-10,65+,<5\nall,1,2,3\n",

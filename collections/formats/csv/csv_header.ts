@@ -7,13 +7,13 @@ import { type FieldOptions, missingTest, numberText } from "./csv_values.ts";
 /** What a field holds. A `"placeholder"`, such as `NA` or `inf`, may stand among numbers or dates. */
 type Kind = "number" | "date" | "placeholder" | "empty" | "text";
 
-/** Also matches dates that no column type reads, such as `1/15/24` and MySQL's `0000-00-00`. */
-const LIKE_DATE = /^\d{1,4}([-/.])\d\d?\1\d{2,4}(?:$|[ T]\d)/;
+/** Also matches dates that no column type reads, such as `1/15/24`, `15-Jan-24` and MySQL's `0000-00-00`. */
+const LIKE_DATE = /^\d{1,4}([-/.])(?:\d\d?|[A-Z][a-z]{2})\1\d{2,4}(?:$|[ T]\d)/;
 const UNIT = /\s?[\p{Sc}%]\s?/u;
 
 /**
  * Whether a line has a number in each column of numbers, and a date in each column of dates. If there are no
- * such columns, all its fields must be numbers or dates.
+ * such columns, it must have no text, or be the only line. A line of only numbers may always be a row.
  *
  * @param records Returns the first records below the line.
  */
@@ -25,16 +25,15 @@ export function mayBeRow(
   const kindOf = kindFinder(options);
   const own = line.map(kindOf);
   if (!own.some(isTyped)) return false;
+  if (own.every((kind) => kind === "number")) return true;
   const fits = own.flatMap((kind, index) => {
     const below = records().map((record) => kindOf(record[index] ?? ""))
       .filter((one) => one === "text" || isTyped(one));
-    // Without values below it, a field is all that its column shows.
-    if (below.length === 0) return isTyped(kind) ? true : [];
     // The majority decides, because numbers may have a stray cell, and a title may be "1776".
     if (2 * below.filter(isTyped).length <= below.length) return [];
     return kind === "placeholder" || isTyped(kind) && below.includes(kind);
   });
-  return fits.length > 0 ? fits.every(Boolean) : !own.includes("text");
+  return fits.length > 0 ? fits.every(Boolean) : records().length === 0 || !own.includes("text");
 }
 
 /** Whether {@linkcode mayBeRow} could be true for a header, whatever its rows are. */

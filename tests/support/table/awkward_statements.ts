@@ -146,6 +146,8 @@ export const AWKWARD_STATEMENTS: Readonly<Record<string, readonly string[]>> = {
   select a.k in (select k from c), count(*) from a group by k in (SELECT K AS v FROM C)
   select k in (select k from c), n in (select k from c) from a group by n in (select k from c), k in (select k from c)
   select count(*) from a group by exists (from b where b.k = a.k) having not exists (from b where b.k = a.k)
+  select (select sum(columns('^lo')) from (select id as low, 1 as high from b)) as x,
+    (select sum(columns('^lo')) from (select id as high, 1 as low from b)) as y, count(*) from a group by all
   select (select max(id) from b), count(*) from a group by rollup ((select max(id) from b))
   select g, g < (select max(g) from b), count(*) from a group by cube (g, g < (select max(g) from b))
   select grouping(g < (select max(g) from b)), count(*) from a group by rollup (g < (select max(g) from b))

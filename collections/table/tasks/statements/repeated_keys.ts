@@ -7,7 +7,6 @@
 import { folded } from "../common/sql_text.ts";
 import { isByRow, itemAt } from "./normal_form.ts";
 import {
-  isExpression,
   isQuery,
   mapChildren,
   mentionsOf,
@@ -51,12 +50,14 @@ function keysOf({ select_list: items, group_expressions: keys, aggregate_handlin
 }
 
 /**
- * Returns a text that is the same for subqueries that DuckDB takes for equal, without the left side of `IN`.
+ * Returns a text that is the same for equal subqueries, without the left side of `IN`. It leaves out the unused
+ * names of their results. Any other alias may matter, as to `USING` or `COLUMNS`, even if nothing names it.
  */
 function spellingOf({ subquery, subquery_type, comparison_type }: Tree): string {
   const used = new Set(mentionsOf(subquery).map(folded));
+  const results: readonly unknown[] = subquery?.node.type === "SELECT_NODE" ? subquery.node.select_list : [];
   return JSON.stringify([subquery, subquery_type, comparison_type], function (key, value) {
-    if (key === "alias" && isExpression(this) && !used.has(folded(value))) return undefined;
+    if (key === "alias" && results.includes(this) && !used.has(folded(value))) return undefined;
     return NAMES.test(key) ? folded(JSON.stringify(value)) : value;
   });
 }
