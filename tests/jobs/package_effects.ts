@@ -112,11 +112,21 @@ Deno.test("An effect is not repeated if a function returns its result, or a cond
     `const clean = () => ${call}; clean()`,
     `async function clean() { return await ${call}; } await Promise.all([1].map(() => clean()))`,
     `if (${call}.code !== 0) throw new Error()`,
+    `function clean() { const { code } = ${call}; if (code) throw new Error(); } clean()`,
+    `const clean = () => ${call}; (() => { if (clean().code) throw new Error(); clean(); })()`,
+    `[1].map(() => shell.pwd()).forEach((path) => path.length)`,
   ];
   const outcomes = [];
   for (const statement of statements) outcomes.push(await outcomeOf("shell", statement, "tasks.ts"));
-  assertEquals(outcomes.map(({ isIntact }) => isIntact), [true, true, true]);
-  assertEquals(outcomes.map(({ result }) => TWO_CURES.test(result) || result), [true, true, true]);
+  assertEquals(outcomes.map(({ isIntact }) => isIntact), statements.map(() => true));
+  assertEquals(outcomes.map(({ result }) => TWO_CURES.test(result) ? "refused" : result), [
+    "refused",
+    true,
+    true,
+    true,
+    "refused",
+    true,
+  ]);
 });
 
 Deno.test("A listener that acts is no setting, and a local call of the task is no change", async () => {

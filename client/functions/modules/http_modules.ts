@@ -6,7 +6,7 @@ import { type Lock, locksFor } from "../../../runtime/modules/lock_file.ts";
 const logger = getLogger("distributed.client");
 
 /** Matches a release number or a commit hash. The content behind such a URL does not change. */
-const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
+const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)|\b[0-9a-f]{40}\b/;
 
 /** The lock entries for remote modules that are sent to workers (`docs/internals/wire.md`). */
 export interface WebPins extends Pick<Lock, "specifiers" | "remote" | "redirects"> {

@@ -124,6 +124,7 @@ export class Cell {
 export type Deed =
   | "effect" // it changes the world, such as a file
   | "may have effect" // it uses the result of a call such as `db.insert(…)`, which only an initializer may repeat
+  | "calls package" // for a result; the package may have an effect nevertheless
   | "varying" // it reads what differs between runs, such as the clock
   | "reads environment"
   | "writes globals"

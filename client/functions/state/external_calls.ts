@@ -20,8 +20,8 @@ import {
   ITERATES,
   unknownData,
 } from "./builtin_calls.ts";
-import { classifyCall, EXECUTES } from "./package_calls.ts";
-import { type Callers, followResult } from "./result_uses.ts";
+import { classifyCall, EXECUTES, onlyComputes } from "./package_calls.ts";
+import { type Callers, followResult, isOperand } from "./result_uses.ts";
 
 /** The URL that stands for the global object. */
 export const GLOBAL = "node:globalThis";
@@ -206,7 +206,9 @@ export class Externals {
     const isDefaultExport = !isMade && path.every((one) => one === "default");
     const destination = followResult(call, this.#callers);
     const { use, isReturned } = destination;
-    const kind = classifyCall({ home: homeOf(url), name, isDefaultExport }, call, destination);
+    const called = { home: homeOf(url), name, isDefaultExport };
+    const kind = classifyCall(called, call, destination);
+    if (kind === "read" && !onlyComputes(called) && !isOperand(call)) call.runner.does("calls package", call);
     if (call.runner.kind === "tasks") this.callsOfTasks.add(call.node);
     made.field(" arguments").add(argumentsOf(call));
     this.callAll(deepContentsOf(argumentsOf(call), call), { ...call, runner: call.runner.callbacks }, made);

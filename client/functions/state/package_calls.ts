@@ -88,16 +88,20 @@ export interface Callee {
 }
 
 /** Classifies a call. */
-export function classifyCall(callee: Callee, call: Call, { use, chained }: Destination): CallKind {
+export function classifyCall(
+  callee: Callee,
+  call: Call,
+  { use, chained, isPassedOn }: Destination,
+): CallKind {
   const { name } = callee;
   const isSetting = isNamedSetting(callee) || (LISTENS.test(name) && isHarmlessListener(call));
   const change = (isSetting || onlyComputes(callee)) && !EXECUTES.test(name) ? "setting" : "unknown";
   if (use !== "dropped" && use !== "awaited") {
     if (changesDespiteResult(call)) return change;
-    const isForResult = use === "used" || (use === "tested" && onlyComputes(callee));
-    return isForResult && !EXECUTES.test(name) ? "read" : "effect";
+    return use === "used" && !EXECUTES.test(name) ? "read" : "effect";
   }
   if (isSetting || AMBIGUOUS.test(name)) return change;
+  if (isPassedOn && change === "unknown") return EXECUTES.test(name) ? "effect" : "read";
   const isRequest = call.node.type === "TaggedTemplateExpression" ||
     [name, ...chained].some((one) => REQUESTS.test(one));
   // What a callback or a task awaits is not part of setting a package up.
@@ -124,8 +128,11 @@ function isNamedSetting({ home, name, isDefaultExport }: Callee): boolean {
     );
 }
 
-/** An object of the platform counts too: if it can have an effect, then so has its creation. */
-function onlyComputes({ home }: Callee): boolean {
+/**
+ * Whether a package has no effects. An object of the platform counts too: if it can have one, then so has its
+ * creation.
+ */
+export function onlyComputes({ home }: Callee): boolean {
   return home.startsWith("node:") || IN_MEMORY.test(withoutRegistry(home));
 }
 

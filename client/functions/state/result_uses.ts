@@ -11,12 +11,13 @@ export interface Destination {
   /**
    * - `used`: into a value.
    * - `kept`: into a variable that nothing reads.
-   * - `tested`: into the condition of a statement that declares nothing, such as a top-level `if`.
    * - `dropped`, `awaited`: nowhere; the latter after an `await`.
    */
-  readonly use: "used" | "kept" | "tested" | "dropped" | "awaited";
+  readonly use: "used" | "kept" | "dropped" | "awaited";
   /** The names of the later calls of the chain. */
   readonly chained: readonly string[];
+  /** Whether a later call of the chain gives it to a callback, as `then` and `forEach` do. */
+  readonly isPassedOn: boolean;
   /** Whether a function returns it first. */
   readonly isReturned: boolean;
 }
@@ -25,16 +26,17 @@ export interface Destination {
 export type Callers = ReadonlyMap<AnyNode, readonly Step[]>;
 
 /** Maximum number of functions through which a result is followed. It ends a recursion. */
-const RETURNS_MAX = 8;
+const RETURNS_MAX = 4;
 
 /** Follows the result of a call. */
 export function followResult(call: Step, callers: Callers, returns = 0): Destination {
   const { file, node, runner } = call;
   const chained: string[] = [];
-  let isAwaited = false;
+  let [isAwaited, isPassedOn] = [false, false];
   const to = (use: Destination["use"]): Destination => ({
     use: use === "dropped" && isAwaited ? "awaited" : use,
     chained,
+    isPassedOn,
     isReturned: returns > 0,
   });
   const returnedBy = (fn: AnyNode): Destination => {
@@ -44,9 +46,11 @@ export function followResult(call: Step, callers: Callers, returns = 0): Destina
     }
     // Workers repeat only what statements do.
     if (runner.kind !== "statement" || returns === RETURNS_MAX) return to("used");
-    const caller = callers.get(fn)?.find((one) => one.runner.main === runner.main);
-    if (caller === undefined || !isCall(caller.node)) return to("used");
-    const further = followResult(caller, callers, returns + 1);
+    const further = callers.get(fn)?.values()
+      .filter((one) => one.runner.main === runner.main && isCall(one.node))
+      .map((one) => followResult(one, callers, returns + 1))
+      .find((one) => one.use !== "used" && !one.isPassedOn);
+    if (further === undefined) return to("used");
     return { ...further, use: further.use === "dropped" ? to("dropped").use : further.use, chained };
   };
   let inner = node;
@@ -58,9 +62,10 @@ export function followResult(call: Step, callers: Callers, returns = 0): Destina
     if (outer.type === "ReturnStatement") {
       return returnedBy(file.ancestorsOf(outer).find(isFunctionNode) ?? outer);
     }
-    if (!passesOn(file, outer, inner)) return to(isTested(call, inner) ? "tested" : "used");
+    if (!passesOn(file, outer, inner)) return to("used");
     isAwaited ||= outer.type === "AwaitExpression";
     if (isCall(outer)) chained.push(nameOf(outer.callee));
+    isPassedOn ||= takesResult(outer, inner);
     inner = outer;
   }
   return to("used");
@@ -77,12 +82,21 @@ function passesOn(file: ModuleOutline, outer: AnyNode, inner: AnyNode): boolean 
   return /^(?:Await|Chain|Sequence|Array)Expression$/.test(outer.type);
 }
 
-function isTested({ file, runner: { kind, statement } }: Step, expression: AnyNode): boolean {
-  if (kind !== "statement" || statement?.file.declaredBy(statement.node).length !== 0) return false;
-  const around = file.ancestorsOf(expression).find(({ type }) =>
-    !/^(?:Binary|Unary|Logical)Expression$/.test(type)
-  );
-  return around?.type === "IfStatement";
+function takesResult(outer: AnyNode, callee: AnyNode): boolean {
+  if (!isCall(outer) || outer.callee !== callee) return false;
+  const [callback] = outer.arguments;
+  return /^(?:then|forEach|map|flatMap|filter|reduce)$/.test(nameOf(callee)) &&
+    !(isFunctionNode(callback) && callback.params.length === 0);
+}
+
+/** Whether a call is part of an argument or of an assigned value, directly in its runner's statement. */
+export function isOperand({ file, node }: Step): boolean {
+  const around = file.ancestorsOf(node);
+  const takesValue = (outer: AnyNode) =>
+    outer.type === "AssignmentExpression" ||
+    (isCall(outer) && outer.callee.end <= node.start &&
+      !/^(?:console|Promise)\./.test(file.textOf(outer.callee)));
+  return !around.some(isFunctionNode) && around.some(takesValue);
 }
 
 /** Whether nothing refers to the variable of a declarator, in its own file or another. */

@@ -226,7 +226,12 @@ class Judgement {
 
   #hasNoEffect(file: ModuleOutline): boolean {
     return file.url !== runtime.mainModule &&
-      file.program.body.every((node) => !mayHaveEffect(this.#flow.runnerOf({ file, node })));
+      file.program.body.every((node) => {
+        const runner = this.#flow.runnerOf({ file, node });
+        // A statement that declares nothing, such as `clean()`, is there for what its calls do.
+        const mayAct = file.declaredBy(node).length === 0 && runner.find("calls package") !== undefined;
+        return !mayAct && !mayHaveEffect(runner);
+      });
   }
 
   #isFromEnvironment(root: Root): boolean {
