@@ -27,11 +27,15 @@ export function withoutPool<T>(body: () => T): T {
 
 /** Whether `buffer` is the current pool, or an earlier one. */
 export function isPool(buffer: ArrayBufferLike): boolean { // hot: per typed array
-  const { byteLength } = buffer;
-  const padding = byteLength - Buffer.poolSize;
   // The mark alone is not enough, because Node also marks the memory of native add-ons.
-  return (byteLength === FIRST_SIZE || (padding >= 0 && padding <= PADDING)) &&
+  return hasPoolSize(buffer) &&
     process.getBuiltinModule("node:worker_threads").isMarkedAsUntransferable(buffer);
+}
+
+/** Whether `buffer` may be a pool, or a copy of one. */
+export function hasPoolSize({ byteLength }: ArrayBufferLike): boolean { // hot: per typed array
+  const padding = byteLength - Buffer.poolSize;
+  return byteLength === FIRST_SIZE || (padding >= 0 && padding <= PADDING);
 }
 
 /** Whether a view shows more of a pool than one `Buffer` can have, which is less than half. */

@@ -259,7 +259,7 @@ export class SchedulerServer {
     });
     fanOut.plugins.restore(facts.of("plugin"));
     const joining = this.#joining = new Joining(
-      { context: commOptions.context, state, driver, peers, clock, records, graphs: this.#graphs },
+      { context: commOptions.context, state, driver, peers, clock, records, pool, graphs: this.#graphs },
       settings.join,
       facts,
       parts.tokens,

@@ -6,6 +6,7 @@ import vm from "node:vm";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 import { SerializationError, type Serialized } from "../msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "./serialize.ts";
+import { sendable } from "./errors/serializable_fields.ts";
 import { valueForPython } from "./python/convert.ts";
 
 /** Sends a value through a message. */
@@ -82,6 +83,23 @@ Deno.test("small Buffers are sent without their neighbours in the pool, and iden
   const arrived = sent([at(0), at(32)]);
   assertEquals(arrived.map((one) => Buffer.from(one.buffer).toString()), ["abc", "abc"]);
   assertEquals(serializeValue(at(0)).frames, serializeValue(at(16)).frames); // keys are hashes of these
+});
+
+Deno.test("views of a small Buffer still share their memory, and an error's field does not carry the pool", () => {
+  const { buffer, byteOffset } = Buffer.from("abcdefgh");
+  const { bytes, view } = sent({
+    bytes: new Uint8Array(buffer, byteOffset, 8),
+    view: new DataView(buffer, byteOffset, 8),
+  });
+  view.setUint8(0, 1);
+  assertEquals([...bytes.subarray(0, 2)], [1, 98]);
+  class Reply {
+    constructor(readonly data: unknown) {}
+  }
+  for (const field of [buffer, new Reply(buffer), new Reply(new Uint8Array(buffer))]) {
+    assertEquals(sendable(field)[1], Infinity);
+  }
+  assertEquals(sendable(new Reply(Buffer.from("abc")))[1] < 100, true);
 });
 
 Deno.test("the pool of small Buffers is refused, also for Python, but not other memory of its size", () => {

@@ -18,7 +18,8 @@ import { type TrustingPeer, TrustUpdates } from "./trust_updates.ts";
 const logger = getLogger("distributed.scheduler");
 
 /** What joining needs from its scheduler. */
-export interface JoinHost extends Omit<RevocationHost, "context" | "updates">, Pick<AdmissionHost, "graphs"> {
+export interface JoinHost
+  extends Omit<RevocationHost, "context" | "updates">, Pick<AdmissionHost, "graphs" | "pool"> {
   /** Undefined without TLS; all operations are then refused. */
   readonly context: TlsContext | undefined;
 }

@@ -4,6 +4,8 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { TlsContext } from "../../security/live/tls_context.ts";
 import type { StoredFacts } from "../state/model/journal_facts.ts";
@@ -17,6 +19,7 @@ const logger = getLogger("distributed.scheduler");
 /** What {@linkcode PythonAdmission} needs from its scheduler. */
 export interface AdmissionHost extends BelowCaHost {
   readonly state: SchedulerView;
+  readonly pool: Pick<ConnectionPool, "call">;
   /** Wakes the graphs that wait for a Python worker. */
   readonly graphs: { workersRefused(): void };
 }
@@ -56,7 +59,7 @@ export class PythonAdmission {
   }
 
   #apply(): void {
-    const { context, clock, state, driver, graphs } = this.#host;
+    const { context, clock, state, driver, graphs, pool } = this.#host;
     const threats = TlsContext.record(context).unsafePythonWorkers === true
       ? []
       : [this.#joined.threat(), ...this.#revoked.threats()].filter(({ until }) => until >= clock.time());
@@ -68,6 +71,14 @@ export class PythonAdmission {
     const workers = refusal === null ? [] : state.workers.ofRuntime("python");
     if (workers.length > 0) {
       logger.error(`Closing the Python workers (${workers.length}). ${refusal?.reason}`);
+    }
+    // A nanny runs code too, and would stay until its worker has finished its tasks. One may be gone already.
+    for (const { nanny } of workers.length > 0 ? state.workers.members("python") : []) {
+      if (nanny !== null) {
+        pool.call(nanny, NANNY_OPERATIONS.terminate, { timeout: 1, reason: "python-refused" }).catch(
+          () => {},
+        );
+      }
     }
     const removal = { op: "remove-worker", expected: true, stimulusId: "python-refused" } as const;
     driver.handle([

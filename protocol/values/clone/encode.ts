@@ -146,6 +146,7 @@ class CloneWriter {
   readonly #shapes = new Map<string | undefined, Shape[]>();
   #shapeCount = 0;
   #buffers: CloneBuffers | undefined = undefined;
+  #blankPools: Map<ArrayBufferLike, Uint8Array> | undefined = undefined;
   #strings: LongStrings | undefined = undefined;
   /** The objects that {@linkcode #canWrite} has accepted, so that it walks none twice. */
   #writable: Map<object, number> | undefined = undefined;
@@ -416,13 +417,25 @@ class CloneWriter {
     if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
     if (spansPool(view)) throw this.#refusedPool(id);
     const { buffer, byteLength } = view;
-    // The surrounding bytes in a pool belong to unrelated code, and the offset varies from run to run.
-    const sent = isPool(buffer) ? new Uint8Array(buffer, view.byteOffset, byteLength).slice() : view;
+    const sent = isPool(buffer) ? this.#outOfPool(view) : view;
     this.#buffers ??= new CloneBuffers();
     this.#begin(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view));
     this.#out.value(this.#buffers.addView(sent.buffer, sent.byteOffset, byteLength));
     this.#out.value(view instanceof DataView ? byteLength : (view as Uint8Array).length);
     return CloneKind.View;
+  }
+
+  /** Copies a view of a pool, whose other bytes belong to unrelated code. */
+  #outOfPool(view: ArrayBufferView): Uint8Array {
+    const { buffer, byteOffset, byteLength } = view;
+    const bytes = new Uint8Array(buffer, byteOffset, byteLength);
+    if (isNodeBuffer(view)) return bytes.slice(); // its offset varies from run to run
+    // Other views keep their places in a blank pool, so that they still share memory.
+    const blanks = this.#blankPools ??= new Map();
+    if (!blanks.has(buffer)) blanks.set(buffer, new Uint8Array(buffer.byteLength));
+    const sent = (blanks.get(buffer) as Uint8Array).subarray(byteOffset, byteOffset + byteLength);
+    sent.set(bytes);
+    return sent;
   }
 
   #contents(id: number): void { // hot: per object

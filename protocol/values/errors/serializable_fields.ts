@@ -3,6 +3,7 @@
  * itself.
  */
 
+import { hasPoolSize } from "../../../internal/buffer_pool.ts";
 import { encodeClone } from "../clone/encode.ts";
 
 /**
@@ -24,8 +25,19 @@ export function sendable(value: unknown): readonly [value: unknown, size: number
   if (size < Infinity) return [value, size];
   try {
     const plain = structuredClone(value);
-    return [plain, sizeOf(plain)];
+    return hasCopyOfPool(plain) ? [value, Infinity] : [plain, sizeOf(plain)];
   } catch {
     return [value, Infinity];
   }
+}
+
+/** The encoder refuses the pool of small `Buffer`s, but can't recognize the copy that a clone has. */
+function hasCopyOfPool(plain: unknown): boolean {
+  const isPool = (one: object) =>
+    one instanceof ArrayBuffer
+      ? hasPoolSize(one)
+      : ArrayBuffer.isView(one) && hasPoolSize(one.buffer) && 2 * one.byteLength > one.buffer.byteLength;
+  let isFound = false;
+  encodeClone(plain, "field", { isBasic: true, onObjects: (objects) => isFound = objects.some(isPool) });
+  return isFound;
 }
