@@ -65,7 +65,7 @@ await measure("20 short programs, one after the other", async () => {
   }
   return true;
 });
-const { isIdentifierStart } = remoteModule<typeof import("acorn")>("npm:acorn@8.19.2");
+const { isIdentifierStart } = remoteModule<{ isIdentifierStart(code: number): boolean }>("npm:acorn@8.19.2");
 for (const [kind, fn] of Object.entries({ "a package": isIdentifierStart, "only source": increment })) {
   await using stack = new AsyncDisposableStack();
   const clients = await Promise.all(indices(8).map(async () => stack.use(await cluster.connectClient())));

@@ -50,8 +50,9 @@ function keysOf({ select_list: items, group_expressions: keys, aggregate_handlin
 }
 
 /**
- * Returns a text that is the same for equal subqueries, without the left side of `IN`. It leaves out the unused
- * names of their results. Any other alias may matter, as to `USING` or `COLUMNS`, even if nothing names it.
+ * Returns a text that is the same for equal subqueries, without the left side of `IN`. It leaves out the
+ * unused names of their results. Any other alias may matter, as to `USING` or `COLUMNS`, even if nothing
+ * names it.
  */
 function spellingOf({ subquery, subquery_type, comparison_type }: Tree): string {
   const used = new Set(mentionsOf(subquery).map(folded));
