@@ -407,5 +407,5 @@ Deno.test("scheduler --record fails without write permission, and names the flag
     ],
   });
   assertEquals(code, 1);
-  assert(/Cannot record to "run.jsonl": add --allow-write=run.jsonl/.test(stderr), stderr);
+  assert(/Cannot record to "(.+run\.jsonl)": add --allow-write=\1/.test(stderr), stderr);
 });

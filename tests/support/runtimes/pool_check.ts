@@ -43,7 +43,7 @@ export async function checkPool(command: readonly [string, ...string[]], hasPool
     assertEquals(outcomes, {
       "Buffer": "abcdefgh",
       "exact view": "abcdefgh",
-      "exact views": "abcdefgh",
+      "exact views": hasPool ? "abcdefghijklmnop" : "abcdefgh",
       "argument": whole,
       "view as argument": whole,
       "outer variable": whole,

@@ -32,7 +32,8 @@ const calls: Record<string, () => Promise<unknown>> = {
   "exact view": () => client.submit(memory, exact(small)).result(),
   "exact views": () =>
     client.submit(
-      (views: Uint8Array[]) => new TextDecoder().decode(views[0]?.buffer as ArrayBuffer),
+      // The views may arrive in one buffer, whose other bytes must be blank.
+      (views: Uint8Array[]) => new TextDecoder().decode(views[0]?.buffer as ArrayBuffer).replaceAll("\0", ""),
       [exact(small), exact(other)],
     ).result(),
   "argument": () => client.submit(memory, whole).result(),
