@@ -45,7 +45,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.10
+          deno-version: v2.9.11
       - run: deno task test static unit
       - run: deno task test integration
         if: ${{ !cancelled() }}
@@ -58,7 +58,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.10
+          deno-version: v2.9.11
       - run: |
           deno eval 'const { workspace: _, ...c } = JSON.parse(Deno.readTextFileSync("deno.json")); Deno.writeTextFileSync("real-std.json", JSON.stringify(c))'
       - run: deno test -A --no-lock --config real-std.json

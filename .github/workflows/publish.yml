@@ -24,7 +24,7 @@ jobs:
           node-version: 26
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.10
+          deno-version: v2.9.11
       - name: The tag names the version, and the changelog has it
         run: |
           version="$(deno eval 'console.log(JSON.parse(Deno.readTextFileSync("deno.json")).version)')"
@@ -52,7 +52,7 @@ jobs:
           node-version: 26
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: v2.9.10
+          deno-version: v2.9.11
       # The dry run comes first, because JSR never deletes a version.
       - run: deno task release
       - run: deno task release --publish

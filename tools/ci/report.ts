@@ -1,6 +1,7 @@
 /** Decides whether `.ci/run` passes, from the output and exit codes of its steps. */
 
 import { closingLine, type Counts, none, notesIn, skipsIn, sum } from "../common/summary.ts";
+import { findModuleReport } from "../runner/module_report.ts";
 
 /** The output and result of one step. */
 export interface StepLog {
@@ -39,16 +40,12 @@ function matches({ pattern }: AllowedSkip, skip: string): boolean {
   return pattern.endsWith("*") ? skip.startsWith(pattern.slice(0, -1)) : skip === pattern;
 }
 
-/**
- * Returns the ERRORS section of the output of `deno test` if there is one, else the last 40 lines. If a test
- * hangs, that section does not name it: it is the first that was cancelled.
- */
+/** Returns the first ERRORS section of `deno test`, or else the last 40 lines, and the names of all failures. */
 function excerpt(output: string): string[] {
   const lines = output.trimEnd().split("\n");
   const errors = lines.findIndex((line) => line.startsWith(" ERRORS"));
-  if (errors < 0) return lines.slice(-40);
-  const cancelled = lines.filter((line) => line.includes(" ... cancelled"));
-  return [...cancelled.slice(0, 1), ...lines.slice(errors, errors + 100)];
+  const names = lines.filter((line) => line.startsWith("failed: "));
+  return [...errors < 0 ? lines.slice(-40) : lines.slice(errors, errors + 100), ...names];
 }
 
 function judgeStep(
@@ -63,6 +60,9 @@ function judgeStep(
   else if (end.code !== 0 && failed === 0) problems.push(`the step exited with ${end.code}`);
   else if (passed + failed + skipped === 0) problems.push("the step ran nothing");
   const details = failed > 0 || problems.length > 0 ? excerpt(output) : [];
+
+  const { ran = 0, of = 0 } = findModuleReport(output) ?? {};
+  if (ran < of) problems.push(`no test ran in ${of - ran} of its test modules`);
 
   const remarks = notesIn(output);
   const skips = skipsIn(output);
@@ -84,7 +84,8 @@ function judgeStep(
 /**
  * Returns whether the gate passes, and its report, whose last line is `N passed, N failed`. Failed steps come
  * last. Each of these counts as a failure too: a step that does not finish, prints no counts or exits with an
- * error; a skip that is not in `allowed`; skips that a step counts but does not name.
+ * error; a test module of which no test ran; a skip that is not in `allowed`; skips that a step counts but
+ * does not name.
  */
 export function gateReport(
   steps: readonly StepLog[],
@@ -94,12 +95,15 @@ export function gateReport(
   judged.sort((a, b) => Math.sign(a.counts.failed) - Math.sign(b.counts.failed));
   const total = judged.reduce((all, { counts }) => sum(all, counts), none);
   const { passed, skipped } = total;
+  // The step that runs all modules. Another repeats a few of them.
+  const [modules] = steps.flatMap(({ output }) => findModuleReport(output) ?? []).sort((a, b) => b.of - a.of);
   const failed = total.failed === 0 && passed === 0 ? 1 : total.failed;
   return {
     passes: failed === 0,
     lines: [
       ...judged.flatMap(({ lines }) => lines),
       "",
+      ...modules?.lines ?? [],
       ...skipped > 0 ? [`${skipped} skipped`] : [],
       closingLine({ passed, failed, skipped: 0 }),
     ],

@@ -1,8 +1,7 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { gateReport, parseAllowedSkips, type StepLog } from "./report.ts";
 import { checkoutFiles, root } from "../common/package.ts";
-import { run } from "../common/run.ts";
-import { closingLine, denoCounts, none } from "../common/summary.ts";
+import { moduleReport } from "../runner/module_report.ts";
 
 const ALLOWED = parseAllowedSkips("# a comment\n\nextra seeds *\tno time\nneeds IPv6\tnot everywhere\n");
 
@@ -52,33 +51,30 @@ Deno.test("gateReport repeats notes and errors", () => {
   for (const text of ["note: 2 retries", "sum is wrong"]) assertStringIncludes(report, text);
 });
 
-Deno.test("gateReport names a test that hung", () => {
-  const tests = "hangs ... cancelled (0ms)\nnever starts ... cancelled (0ms)";
-  const report = gateReport([step(`${tests}\n ERRORS \n0 passed, 3 failed\n`, 1)], ALLOWED).lines;
-  assertEquals(report.filter((line) => line.includes("cancelled")), ["  hangs ... cancelled (0ms)"]);
+Deno.test("gateReport names every failed test", () => {
+  const failure = (name: string) => `failed: a_test.ts: ${name}\n ERRORS \n${"more\n".repeat(200)}`;
+  const { lines } = gateReport(
+    [step(`${failure("hangs")}${failure("adds")}0 passed, 2 failed\n`, 1)],
+    ALLOWED,
+  );
+  assertEquals(lines.filter((line) => line.includes("a_test.ts")), [
+    "  failed: a_test.ts: hangs",
+    "  failed: a_test.ts: adds",
+  ]);
 });
 
-Deno.test("gateReport reads the ignored tests and steps in the real output of deno test", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "dask-gate-" });
-  try {
-    await Deno.writeTextFile(
-      `${folder}/a_test.js`,
-      `Deno.test({ name: "needs IPv6", ignore: true, fn() {} });
-       Deno.test("outer", (t) => t.step({ name: "inner", ignore: true, fn() {} }));`,
-    );
-    for (const flags of [[], ["--parallel"]]) {
-      const command = [Deno.execPath(), "test", "--no-config", ...flags, `${folder}/a_test.js`] as const;
-      const { output } = await run(command, { quiet: true, env: { NO_COLOR: "1" } });
-      const { lines } = gateReport(
-        [step(`${output}\n${closingLine(denoCounts(output) ?? none)}\n`)],
-        ALLOWED,
-      );
-      const failures = lines.filter((line) => line.includes("FAILED"));
-      assertEquals(failures.map((line) => /not listed.* inner$/.test(line)), [true], lines.join("\n"));
-    }
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
+Deno.test("gateReport tells how many modules ran and which cost most, and fails if one did not run", () => {
+  const cpu = new Map([["a.ts", 1], ["b.ts", 30.25], ["c.ts", 2]]);
+  const ran = (...modules: string[]) =>
+    step(`${moduleReport(modules, cpu, 2).join("\n")}\n3 passed, 0 failed\n`);
+  assertEquals(gateReport([ran("a.ts"), ran("a.ts", "b.ts", "c.ts")], ALLOWED).lines.slice(-4), [
+    "3 of 3 test modules ran",
+    "   30.3 s of CPU: b.ts",
+    "    2.0 s of CPU: c.ts",
+    "6 passed, 0 failed",
+  ]);
+  const { passes, lines } = gateReport([ran("a.ts", "d.ts")], ALLOWED);
+  assertEquals([passes, ...lines.slice(-5, -3)], [false, "1 of 2 test modules ran", "  no test ran: d.ts"]);
 });
 
 Deno.test("parseAllowedSkips refuses a skip without a reason, and accepts the committed list", async () => {

@@ -33,43 +33,6 @@ export function gateSample<T>(items: readonly T[], oneIn: number): readonly T[] 
   return seed === undefined ? items : sampleOf(items, oneIn, seed);
 }
 
-/** Path prefixes of the slow test modules, which start clusters of processes, a browser or a simulation. */
-const SLOW: readonly string[] = [
-  "tests/bag/",
-  "tests/browser/",
-  "tests/cache/",
-  "tests/cli/",
-  "tests/cluster/",
-  "tests/detached/",
-  "tests/docs/deploy_test.ts",
-  "tests/docs/examples_test.ts",
-  "tests/docs/manual_test.ts",
-  "tests/failures/",
-  "tests/hosts/",
-  "tests/interop/",
-  "tests/jobs/",
-  "tests/journal/",
-  "tests/jsr_",
-  "tests/simulation/",
-  "tests/table/",
-];
-/** The slow modules that every commit runs. */
-const ALWAYS: readonly string[] = ["tests/cluster/error_classes_test.ts", "tests/interop/rights.ts"];
-/** The gate runs one in this many slow modules. */
-const SLOW_ONE_IN = 6;
-
-/**
- * Keeps only a sample of the slow test modules, but at least one, unless `seed` is undefined. The choice uses
- * higher digits of the seed than {@linkcode gateSample} does, or a module would only ever run with some of
- * its samples.
- */
-export function gateModules(paths: readonly string[], seed: number | undefined = gateSeed()): string[] {
-  const slow = paths.filter((path) => SLOW.some((start) => path.startsWith(start)) && !ALWAYS.includes(path));
-  const oneIn = Math.min(SLOW_ONE_IN, slow.length);
-  const chosen = seed === undefined ? slow : sampleOf(slow, oneIn, Math.floor(seed / 4096));
-  return paths.filter((path) => chosen.includes(path) || !slow.includes(path));
-}
-
 function gateSeed(): number | undefined {
   const seed = Deno.env.get("TEST_SAMPLE");
   if (seed === undefined) return undefined;

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { commitSeed, gateModules, sampleOf } from "./commit_sample.ts";
+import { commitSeed, sampleOf } from "./commit_sample.ts";
 import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 
 Deno.test("sampleOf covers each item once over consecutive seeds", () => {
@@ -23,17 +23,4 @@ Deno.test("gateSample takes a sample only if TEST_SAMPLE is a number", async () 
   const { stdout, stderr } = await runToEnd({ command: programCommand(program, "--allow-env") });
   assertEquals(stdout, "0,1,2,3\n1,3\n");
   assertStringIncludes(stderr, 'TEST_SAMPLE must be a whole number, but is "abc"');
-});
-
-Deno.test("gateModules keeps all quick modules, and covers the slow ones in six samples", () => {
-  const quick = ["tests/security/a_test.ts", "tests/interop/rights.ts", "tests/docs/guide_test.ts"];
-  const slow = Array.from({ length: 12 }, (_, i) => `tests/${i % 2 === 0 ? "table" : "detached"}/${i}.ts`);
-  const samples = [0, 1, 2, 3, 4, 5].map((i) => gateModules([...quick, ...slow], i * 4096));
-  for (const sample of samples) assertEquals(sample.slice(0, -2), quick);
-  assertEquals(samples.flatMap((sample) => sample.slice(-2)).sort(), slow.sort());
-});
-
-Deno.test("gateModules leaves a suite of few modules one of them", () => {
-  const [a, b] = ["tests/jobs/a.ts", "tests/jobs/b.ts"];
-  assertEquals([0, 1, 2, 3].map((i) => gateModules([a, b], i * 4096)), [[a], [b], [a], [b]]);
 });

@@ -18,8 +18,6 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Capture the output without printing it. */
   readonly quiet?: boolean;
-  /** Gets each line of the output instead of stdout. */
-  readonly onLine?: (line: string) => void;
   /**
    * Minutes without output after which the process is killed. There is no limit on the total time, which
    * depends on the machine's load.
@@ -27,12 +25,9 @@ export interface RunOptions {
   readonly silenceLimit?: number;
 }
 
-/** Flags of `deno test` that make a hanging test fail its module, while other modules continue. */
-export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
-
 /**
- * The {@linkcode RunOptions.silenceLimit} of a test run, for a test that never yields. Keep it above the
- * {@linkcode TIME_LIMIT} of one test, so that other hangs fail only their module.
+ * The {@linkcode RunOptions.silenceLimit} of a test run, for a hang outside of any test. Keep it above the time
+ * limit of one test.
  */
 export const TEST_SILENCE_MINUTES = 15;
 
@@ -57,7 +52,7 @@ export async function run(command: readonly [string, ...string[]], options: RunO
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     ...(options.env === undefined ? {} : { env: { ...options.env } }),
   }).spawn();
-  const { onLine = printLine, silenceLimit } = options;
+  const { silenceLimit } = options;
   const kill = (): void => {
     printLine(`"${command.join(" ")}" printed nothing for ${silenceLimit} minutes, and was killed`);
     child.kill("SIGKILL");
@@ -77,9 +72,9 @@ export async function run(command: readonly [string, ...string[]], options: RunO
       if (options.quiet === true) continue;
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) onLine(line);
+      for (const line of lines) printLine(line);
     }
-    if (rest !== "") onLine(rest);
+    if (rest !== "") printLine(rest);
   };
   restartTimer();
   try {

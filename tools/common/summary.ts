@@ -48,23 +48,6 @@ function number(text: string | undefined): number {
   return text === undefined ? 0 : Number(text);
 }
 
-/** How long the tests of a module took. */
-export interface ModuleTime {
-  /** Path of the module. */
-  readonly module: string;
-  /** Duration in seconds, without the time to load the module. */
-  readonly seconds: number;
-}
-
-/** Reads the duration of each module from a JUnit report. */
-export function moduleTimes(report: string): ModuleTime[] {
-  const cases = [...report.matchAll(/<testcase [^>]*classname="([^"]*)" time="([\d.]+)"/g)];
-  return Array.from(
-    Map.groupBy(cases, ([, module = ""]) => module.replace(/^\.\//, "")),
-    ([module, its]) => ({ module, seconds: its.reduce((all, [, , seconds]) => all + Number(seconds), 0) }),
-  );
-}
-
 /** Returns the last line of a run. */
 export function closingLine(counts: Counts): string {
   const skipped = counts.skipped > 0 ? `, ${counts.skipped} skipped` : "";
@@ -86,27 +69,10 @@ export function notesIn(output: string): string[] {
   return [...output.match(/^note: .+$/gm) ?? []];
 }
 
-/**
- * Matches a skip in the output of our tools or of `deno test`, which with `--parallel` puts the module's path
- * first.
- */
-const SKIP = /^skipped: (.+)$|^(?:\S+ => )? *(.+) \.\.\. ignored \(\w+\)$/gm;
+/** Matches a skip in the output of our tools or of `deno test`. */
+const SKIP = /^skipped: (.+)$|^ *(.+) \.\.\. ignored \(\w+\)$/gm;
 
 /** Returns the names of the tests that `output` reports as skipped. */
 export function skipsIn(output: string): string[] {
   return Array.from(output.matchAll(SKIP), ([, ours, denos]) => ours ?? denos ?? "");
-}
-
-/**
- * Returns a reader of the lines of `deno test`, which prints each failure and the count of passed tests.
- *
- * @param every Number of passed tests between two counts.
- */
-export function progressReader(every: number, print: (line: string) => void): (line: string) => void {
-  let passed = 0;
-  return (line) => {
-    const [, name, result] = /^(?:\S+ => )? *(.*) \.\.\. (ok|FAILED) \(.+\)$/.exec(line) ?? [];
-    if (result === "FAILED") print(`failed: ${name}`);
-    else if (result === "ok" && ++passed % every === 0) print(`${passed} tests have passed`);
-  };
 }

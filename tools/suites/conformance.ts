@@ -20,8 +20,7 @@ import { conformancePage } from "./conformance_page.ts";
 import { judge, type Result, type Results, runWithRetries } from "./conformance_results.ts";
 import { gateSample } from "../common/commit_sample.ts";
 import { download } from "../setup/download.ts";
-import { exitWithCounts } from "./suite_runner.ts";
-import type { Counts } from "../common/summary.ts";
+import { closingLine, type Counts, none } from "../common/summary.ts";
 
 const FOLDER = new URL("tests/conformance/", root);
 /** Number of parallel pytest processes. Each runs one cluster at a time. */
@@ -211,4 +210,11 @@ async function main(args: readonly string[]): Promise<Counts> {
   }
 }
 
-if (import.meta.main) await exitWithCounts(() => main(Deno.args));
+if (import.meta.main) {
+  const counts = await main(Deno.args).catch((error): Counts => {
+    printLine(error instanceof Error ? error.message : String(error));
+    return { ...none, failed: 1 };
+  });
+  printLine(`\n${closingLine(counts)}`);
+  Deno.exit(counts.failed === 0 ? 0 : 1);
+}

@@ -1,20 +1,62 @@
-/**
- * Defines the suites of `deno task test`. A test module belongs to a suite by its folder. `.ci/run` runs
- * every suite.
- */
+/** Defines the suites of `deno task test`. A test module belongs to a suite by its folder. */
 
 import { root } from "../common/package.ts";
 import { program } from "../common/subcommands.ts";
+import { setUpBrowser, setUpInterop, setUpRuntimes, setUpSlurm, type SuiteSetUp } from "./set_ups.ts";
+
+/** A suite of test modules. */
+export interface ModuleSuite {
+  /** One line for `--help`. */
+  readonly help: string;
+  /** Its folders and files. A module belongs to the suite that lists it, or the innermost folder around it. */
+  readonly folders: readonly string[];
+  /** Number of modules that share a process, which takes a second to load and optimize the package. */
+  readonly groupSize: number;
+  /** Whether a test fails if it leaks a timer, an operation or a resource. */
+  readonly checksLeaks?: boolean;
+  /** Installs what its tests need. */
+  readonly setUp?: () => Promise<SuiteSetUp>;
+}
 
 /**
- * The suites that divide the `*_test.ts` modules between them. A module belongs to the suite that lists it,
- * or the innermost folder around it, or else to `unit`. `deno task test` runs `unit`, and must finish in five
- * minutes on two cores.
+ * The suites of test modules, in the order in which they start: those with long groups first, so that no core
+ * is idle at the end of a run. Only the modules of `unit` and `integration` are named `*_test.ts`. The others
+ * need a set-up or large downloads, so a plain `deno test` must not find them.
  */
 export const MODULE_SUITES = {
-  unit: {
-    help: "Tests beside the source, also of both executors, and tests of the public API",
-    folders: ["tests/api"],
+  jobs: {
+    help: "The programs in examples/, and real packages in tasks; downloads them, and a model",
+    folders: ["tests/jobs"],
+    groupSize: 1,
+  },
+  slurm: {
+    help: "SlurmCluster on a real Slurm, in namespaces; needs root",
+    folders: ["tests/slurm"],
+    groupSize: 1,
+    setUp: setUpSlurm,
+  },
+  browser: {
+    help: "The dashboard in Chromium, over mutual TLS",
+    folders: ["tests/browser"],
+    groupSize: Infinity,
+    setUp: setUpBrowser,
+  },
+  table: {
+    help: "Tables, compared with one DuckDB; downloads it, and TPC's generators",
+    folders: ["tests/table"],
+    groupSize: 7,
+  },
+  interop: {
+    help: "Mixed clusters with Python's distributed",
+    folders: ["tests/interop"],
+    groupSize: 7,
+    setUp: setUpInterop,
+  },
+  runtimes: {
+    help: "Clients on Node and Bun, and the npm package",
+    folders: ["tests/runtimes"],
+    groupSize: 1,
+    setUp: setUpRuntimes,
   },
   integration: {
     help: "Clusters, commands, failures, TLS, simulation, fuzzing, the manual, the tools",
@@ -29,63 +71,42 @@ export const MODULE_SUITES = {
       "bench",
       "tools",
     ],
+    groupSize: 14,
+    checksLeaks: true,
   },
-} as const;
+  // Also has all modules outside of the listed folders. It must finish in five minutes on two cores.
+  unit: {
+    help: "Tests beside the source, also of both executors, and tests of the public API",
+    folders: ["tests/api"],
+    groupSize: 20,
+    checksLeaks: true,
+  },
+} as const satisfies Readonly<Record<string, ModuleSuite>>;
 
-/** Name of a suite of `*_test.ts` modules. */
-export type ModuleSuite = keyof typeof MODULE_SUITES;
+/** Name of a suite of test modules. */
+export type ModuleSuiteName = keyof typeof MODULE_SUITES;
 
-/** The suites that need a set-up or options of their own, and so have their own program. */
+/** The suites that are no modules of `deno test`, and so have their own program and options. */
 export const PROGRAM_SUITES = {
-  browser: program("tools/suites/browser.ts", "The dashboard in Chromium, over mutual TLS"),
   conformance: program("tools/suites/conformance.ts", "Dask's own tests, on this scheduler"),
-  interop: program("tools/suites/interop.ts", "Mixed clusters with Python's distributed"),
-  jobs: program(
-    "tools/suites/jobs.ts",
-    "The programs in examples/: embeddings, thumbnails, a sweep and a crawl; real packages",
-  ),
   matrix: program("tests/support/matrix/run.ts", "Every kind of certificate with every kind of peer"),
   ruff: program("tools/suites/lint_python.ts", "Lint of all Python files"),
-  runtimes: program("tools/suites/runtimes.ts", "Clients on Node and Bun"),
   seeds: program("tools/suites/seeds.ts", "Simulated clusters, with the seeds that `integration` leaves out"),
-  slurm: program("tools/suites/slurm.ts", "SlurmCluster on a real Slurm, in namespaces; needs root"),
-  table: program(
-    "tools/suites/table.ts",
-    "Tables, compared with one DuckDB; downloads it, and TPC's generators",
-  ),
 } as const;
 
-/**
- * The folders of the program suites that run `deno test`. Their test modules are not named `*_test.ts`, so
- * that a plain `deno test`, which lacks their set-up, does not find them.
- */
-export const PROGRAM_FOLDERS = {
-  browser: "tests/browser",
-  interop: "tests/interop",
-  jobs: "tests/jobs",
-  runtimes: "tests/runtimes",
-  slurm: "tests/slurm",
-  table: "tests/table",
-} as const;
-
-/** Returns the suite of the `*_test.ts` module at `path`. */
-export function suiteOf(path: string): ModuleSuite {
+/** Returns the suite of the test module at `path`. */
+export function suiteOf(path: string): ModuleSuiteName {
   for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1)) {
     for (const [suite, { folders }] of Object.entries(MODULE_SUITES)) {
-      if (folders.some((folder) => folder === path.slice(0, end))) return suite as ModuleSuite;
+      if (folders.some((folder) => folder === path.slice(0, end))) return suite as ModuleSuiteName;
     }
   }
   return "unit";
 }
 
-/** Whether the file at `path` is a TypeScript module that calls `Deno.test`. */
-export function definesTests(path: string): boolean {
-  return path.endsWith(".ts") && /^\s*Deno\.test\(/m.test(Deno.readTextFileSync(new URL(path, root)));
-}
-
-/** Returns the test modules of a program suite among the paths `files`. */
-export function programModules(files: readonly string[], suite: keyof typeof PROGRAM_FOLDERS): string[] {
-  return files.filter((path) =>
-    path.startsWith(`${PROGRAM_FOLDERS[suite]}/`) && !path.endsWith("_test.ts") && definesTests(path)
-  );
+/** Whether the file at `path` is a test module: it is named as one, or calls `Deno.test` and is no helper. */
+export function isTestModule(path: string): boolean {
+  if (path.endsWith("_test.ts")) return true;
+  if (!/^tests\/(?!support\/).*\.ts$/.test(path)) return false;
+  return /^\s*Deno\.test\(/m.test(Deno.readTextFileSync(new URL(path, root)));
 }

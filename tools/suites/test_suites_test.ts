@@ -1,16 +1,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { checkoutFiles, root } from "../common/package.ts";
-import {
-  definesTests,
-  MODULE_SUITES,
-  PROGRAM_FOLDERS,
-  PROGRAM_SUITES,
-  programModules,
-  suiteOf,
-} from "./test_suites.ts";
+import { isTestModule, MODULE_SUITES, PROGRAM_SUITES, suiteOf } from "./test_suites.ts";
 
 const files = await checkoutFiles();
-const modules = files.filter((path) => path.endsWith("_test.ts"));
+const modules = files.filter(isTestModule);
 
 /** Helpers that define tests on behalf of the modules that call them. */
 const HELPERS = ["tests/support/properties.ts"];
@@ -32,23 +25,17 @@ Deno.test("Every folder that a suite lists has tests of that suite", () => {
   }
 });
 
-Deno.test("Every file that defines tests belongs to a suite", () => {
-  const known = new Set([...modules, ...HELPERS]);
-  for (const suite of Object.keys(PROGRAM_FOLDERS) as (keyof typeof PROGRAM_FOLDERS)[]) {
-    const own = programModules(files, suite);
-    assert(own.length > 0, `The suite ${suite} has no tests`);
-    for (const path of own) known.add(path);
-  }
-  assertEquals(files.filter((path) => !known.has(path) && definesTests(path)), []);
+Deno.test("Every file that defines tests is a test module", () => {
+  const definesTests = (path: string) =>
+    path.endsWith(".ts") && /^\s*Deno\.test\(/m.test(Deno.readTextFileSync(new URL(path, root)));
+  const others = files.filter((path) => !modules.includes(path) && definesTests(path));
+  assertEquals(others.filter((path) => !HELPERS.includes(path)), []);
 });
 
-Deno.test(".ci/run runs the static checks and every suite", async () => {
+Deno.test(".ci/run runs the static checks, all test modules and every other suite", async () => {
   const script = await Deno.readTextFile(new URL(".ci/run", root));
-  assertMatch(
-    script,
-    /^step test deno task test static unit$/m,
-    "the static checks and the suite unit are not run",
-  );
-  const run = Array.from(script.matchAll(/^ *suite (\w+)/gm), ([, name]) => name);
-  assertEquals(["unit", ...run].sort(), Object.keys({ ...MODULE_SUITES, ...PROGRAM_SUITES }).sort());
+  assertMatch(script, /^step test deno task test static modules --slowest 5$/m);
+  for (const name of Object.keys(PROGRAM_SUITES)) {
+    assertMatch(script, new RegExp(`deno task test ${name}\\b`));
+  }
 });

@@ -5,14 +5,14 @@ export const SECURITY: Faults = {
   S1: {
     what: "A message of 72 KB ended a scheduler or a worker: it referred to one header again and again.",
     tests: [
-      ["protocol/framing/message_test.ts", "decodeMessage gives each frame to one payload"],
-      ["protocol/framing/message_test.ts", "decodeMessage counts the values in headers of payloads"],
+      ["protocol/framing/message_alone_test.ts", "decodeMessage gives each frame to one payload"],
+      ["protocol/framing/message_alone_test.ts", "decodeMessage counts the values in headers of payloads"],
       [
-        "protocol/framing/message_test.ts",
+        "protocol/framing/message_alone_test.ts",
         "decodeMessage uses little memory for maps whose keys are numeric strings",
       ],
       [
-        "protocol/values/hostile_values_test.ts",
+        "protocol/values/hostile_values_alone_test.ts",
         "deserializeValue rejects values that expand through repeated references",
       ],
       [

@@ -6,7 +6,7 @@ import type { TaskRun } from "../task/task_run.ts";
 import * as loaded from "./load_function.ts";
 import { Slots } from "../../channel/slots.ts";
 
-// This affects the whole isolate, so this file runs in its own (`tools/suites/test_groups.ts`).
+// This affects the whole isolate, so this file runs alone.
 hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as TaskRun);
 
 function fusedOf(...steps: readonly object[]): loaded.TaskFunction {
