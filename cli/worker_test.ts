@@ -37,10 +37,10 @@ Deno.test("sizesFromFlags quotes invalid input", () => {
 });
 
 Deno.test("portRange parses a port or a range, and quotes invalid input", () => {
-  assertEquals([portRange("9000"), portRange("9000:9010"), portRange("0")], [[9000, 9000], [9000, 9010], [
-    0,
-    0,
-  ]]);
+  assertEquals(
+    [portRange("9000"), portRange("9000:9010"), portRange("0")],
+    [[9000, 9000], [9000, 9010], [0, 0]],
+  );
   for (const text of ["9:8", "9:9", "9:", ":9", "-1", "65536", "1:65536", "1:2:3", "0x10", "a"]) {
     assertThrows(() => portRange(text), UsageError, `got "${text}"`);
   }
@@ -61,10 +61,10 @@ Deno.test("An empty --name or --resources, as job templates produce, counts as u
 Deno.test("portRange requires a port for each worker", () => {
   const few = "--nanny-port 9000 has too few ports for 3 workers: use 9000:9002";
   assertThrows(() => portRange("9000", "nanny-port", 3), UsageError, few);
-  assertEquals([portRange("9000:9002", "nanny-port", 3), portRange("0", "nanny-port", 3)], [[9000, 9002], [
-    0,
-    0,
-  ]]);
+  assertEquals(
+    [portRange("9000:9002", "nanny-port", 3), portRange("0", "nanny-port", 3)],
+    [[9000, 9002], [0, 0]],
+  );
 });
 
 Deno.test("startWorkers refuses an invalid dashboard address before it starts a nanny", async () => {

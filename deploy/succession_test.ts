@@ -17,32 +17,35 @@ async function startCluster(nWorkers: number) {
   const log = stack.use(new LogWatch());
   const clock = new SkippingClock();
   const jobs = new Map<string, { run(): Promise<void>; fail(): void }>();
-  const lifecycle = await ClusterLifecycle.start({
-    name: "cluster",
-    scheduler: () => Scheduler.start({ host: "127.0.0.1", port: 0 }),
-    worker: async (address, { name }) => {
-      const end = Promise.withResolvers<void>();
-      let worker: Promise<Worker> | undefined;
-      const stop = async (settle: () => void) => {
-        await (await worker)?.close();
-        jobs.delete(name);
-        settle();
-      };
-      const run = async () => void await (worker = Worker.start(address, { name, nthreads: 1 }));
-      jobs.set(name, { run, fail: () => void stop(() => end.reject(new Error("the job failed"))) });
-      if (Number(name) < nWorkers) await run();
-      return { finished: end.promise, close: () => stop(end.resolve) };
+  const lifecycle = await ClusterLifecycle.start(
+    {
+      name: "cluster",
+      scheduler: () => Scheduler.start({ host: "127.0.0.1", port: 0 }),
+      worker: async (address, { name }) => {
+        const end = Promise.withResolvers<void>();
+        let worker: Promise<Worker> | undefined;
+        const stop = async (settle: () => void) => {
+          await (await worker)?.close();
+          jobs.delete(name);
+          settle();
+        };
+        const run = async () => void await (worker = Worker.start(address, { name, nthreads: 1 }));
+        jobs.set(name, { run, fail: () => void stop(() => end.reject(new Error("the job failed"))) });
+        if (Number(name) < nWorkers) await run();
+        return { finished: end.promise, close: () => stop(end.resolve) };
+      },
+      workers: {},
+      nWorkers,
+      maximum: Infinity,
+      security: undefined,
+      // Skipping hours must not time out a connection that the cluster is just opening.
+      config: new Config([{ source: "test", settings: { "distributed.comm.timeouts.connect": "100h" } }]),
+      isNameAsked: true,
+      onJobRegistered: () => Promise.resolve(clock.now() + 600 * MINUTE),
+      platform: { ...systemPlatform, clock },
     },
-    workers: {},
-    nWorkers,
-    maximum: Infinity,
-    security: undefined,
-    // Skipping hours must not time out a connection that the cluster is just opening.
-    config: new Config([{ source: "test", settings: { "distributed.comm.timeouts.connect": "100h" } }]),
-    isNameAsked: true,
-    onJobRegistered: () => Promise.resolve(clock.now() + 600 * MINUTE),
-    platform: { ...systemPlatform, clock },
-  }, {});
+    {},
+  );
   stack.defer(() => lifecycle.close());
   const client = stack.use(await Client.connect(lifecycle.schedulerAddress));
   const begin = clock.now();

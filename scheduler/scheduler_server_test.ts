@@ -25,9 +25,10 @@ class StoppedClock implements Clock {
 
 Deno.test("A refused registration does not drop other effects that were due at the same time", async () => {
   const clock = new StoppedClock();
-  const shell = await SchedulerServer.start({ protocol: "inproc" }, {
-    platform: { ...systemPlatform, clock },
-  });
+  const shell = await SchedulerServer.start(
+    { protocol: "inproc" },
+    { platform: { ...systemPlatform, clock } },
+  );
   const comms: Comm[] = [];
   const dial = async () => {
     const comm = await connect(shell.address, {});

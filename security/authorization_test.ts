@@ -67,7 +67,7 @@ Deno.test("AuthorizationRules match OU, CN and fingerprint, all that a rule name
 Deno.test("AuthorizationRules: * matches at least one character, and a byte order mark counts as a character", async () => {
   const granted = async (rule: Omit<CertificateRule, "role">, options: TestCertificateOptions) =>
     new AuthorizationRules({ rules: [{ ...rule, role: "worker" }] }).grant(await certificate(options)) !==
-      undefined;
+    undefined;
   assertEquals(await granted({ uri: "spiffe://acme/worker/*" }, { uris: ["spiffe://acme/worker/"] }), false);
   assertEquals(await granted({ cn: "worker-*" }, { subject: [["CN", "worker-"]] }), false);
   assertEquals(await granted({ cn: "worker-*" }, { subject: [["CN", "worker-a.b/c"]] }), true);

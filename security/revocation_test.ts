@@ -166,10 +166,10 @@ Deno.test("Revocation honours a list in the form of step-ca, and refuses indirec
     const expired = await listWith(distributionPoint(url), later(-1));
     return new Revocation([...current, ...expired], []).staleness(path, new Date()) !== undefined;
   };
-  assertEquals([await isStale("https://ca.example/1.0/crl"), await isStale("https://ca.example/2")], [
-    false,
-    true,
-  ]);
+  assertEquals(
+    [await isStale("https://ca.example/1.0/crl"), await isStale("https://ca.example/2")],
+    [false, true],
+  );
 
   await assertRejects(() => listWith(distributionPoint("x", 0x83)), SecurityError, "only some reasons");
   await assertRejects(() => listWith(distributionPoint("x", 0x84)), SecurityError, "is indirect");

@@ -202,16 +202,20 @@ export class TestClusterEngine {
       onStep: () => this.timeDriver.step(),
     };
     const options = { name, nthreads, resources, host, port: WORKER_PORT, protocol: "tcp", config } as const;
-    const starting = ReconnectingWorker.start(SCHEDULER_ADDRESS, { ...options, deathTimeout: SEARCH_MS }, {
-      platform: role.platform,
-      makeStore: () => new MemoryStore(),
-      startExecutor: (given) => {
-        const runner = new SimulatedExecutor(role, setting, given, () => member.runners.delete(runner));
-        member.runners.add(runner);
-        return Promise.resolve(runner);
+    const starting = ReconnectingWorker.start(
+      SCHEDULER_ADDRESS,
+      { ...options, deathTimeout: SEARCH_MS },
+      {
+        platform: role.platform,
+        makeStore: () => new MemoryStore(),
+        startExecutor: (given) => {
+          const runner = new SimulatedExecutor(role, setting, given, () => member.runners.delete(runner));
+          member.runners.add(runner);
+          return Promise.resolve(runner);
+        },
+        usage: () => ({ memory: 0, cpuSeconds: 0 }),
       },
-      usage: () => ({ memory: 0, cpuSeconds: 0 }),
-    });
+    );
     const worker = await this.timeDriver.during(Promise.race([starting, role.killed]));
     if (worker === undefined) return; // killed during start-up
     member.worker = worker;

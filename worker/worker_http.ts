@@ -138,13 +138,16 @@ function statusPage(
     "",
     markup`<p>The worker at ${worker.address} is ${state}. Its scheduler is at ${schedulerAddress}.</p>
 ${
-      table(["Threads", "Memory", "Results", "On disk"], [[
-        nthreads,
-        `${bytesText(usage.memory)}${limit}`,
-        bytesText(store.nbytes.memory),
-        bytesText(store.nbytes.disk),
-      ]])
-    }
+  table(
+    ["Threads", "Memory", "Results", "On disk"],
+    [[
+      nthreads,
+      `${bytesText(usage.memory)}${limit}`,
+      bytesText(store.nbytes.memory),
+      bytesText(store.nbytes.disk),
+    ]],
+  )
+}
 <h2>Tasks</h2>
 ${table(["State", "Number"], Object.entries(machine.counts()))}
 <h2>Running</h2>

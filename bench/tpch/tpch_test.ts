@@ -11,11 +11,10 @@ function graph(inputs: Record<string, string[]>) {
 }
 
 function finished(key: string, seconds: number) {
-  const startstops = [{ action: "transfer", start: 0, stop: 50 }, {
-    action: "compute",
-    start: 50,
-    stop: 50 + seconds,
-  }];
+  const startstops = [
+    { action: "transfer", start: 0, stop: 50 },
+    { action: "compute", start: 50, stop: 50 + seconds },
+  ];
   return { op: "worker-messages", messages: [{ op: "task-finished", key, startstops }] };
 }
 

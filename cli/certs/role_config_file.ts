@@ -48,8 +48,8 @@ distributed:
     tls:
 ${block("      ", "ca-file", credentials["ca-file"])}      ${role}:
 ${block("        ", "cert", credentials.cert)}${block("        ", "key", credentials.key)}${
-    hasRules ? RULES : ""
-  }`;
+  hasRules ? RULES : ""
+}`;
 }
 
 /**

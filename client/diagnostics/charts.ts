@@ -100,13 +100,15 @@ function marksOf(
     if (last?.style === style && to - last.from < gap) {
       last.to = Math.max(last.to, to);
       last.count++;
-    } else {marks.push({
+    } else {
+      marks.push({
         style,
         from,
         to,
         label: `${run.key}: ${action}, ${formatSeconds(seconds)}`,
         count: 1,
-      });}
+      });
+    }
   }
   return marks;
 }

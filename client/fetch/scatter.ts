@@ -475,9 +475,10 @@ export class Scatterer {
       try {
         // Don't batch a call that has an abort signal. An abort closes the request's connection, which would
         // fail the whole batch.
-        const taken = await (signal === undefined
-          ? this.#toWorkers.store(worker, key, payload)
-          : this.#sendTo(worker, values, signal));
+        const taken =
+          await (signal === undefined
+            ? this.#toWorkers.store(worker, key, payload)
+            : this.#sendTo(worker, values, signal));
         if (taken?.frees !== undefined) {
           frees[worker] = taken.frees;
         }

@@ -91,11 +91,10 @@ export class TaskValues {
   partsOf(state: KeyState, isRead: boolean): KeyState["parts"] {
     const { parts } = state;
     if (parts === undefined || !isRead) return parts;
-    this.#machine.handle([{ op: "begin-read", keyRefs: [state] }, {
-      op: "end-read",
-      keyRefs: [state],
-      isRead,
-    }]);
+    this.#machine.handle([
+      { op: "begin-read", keyRefs: [state] },
+      { op: "end-read", keyRefs: [state], isRead },
+    ]);
     return parts;
   }
 

@@ -57,11 +57,10 @@ Deno.test("fuseChains does not fuse tasks with different options, a key or a tim
     lengthsOf([delayed(pass, other)(delayed(pass, one)())], common).length === 1;
   const shared: TaskOptions[] = [{ permissions: "none" }, { workers: ["a"] }, { retries: 1 }, { signal }];
   for (const options of shared) {
-    assertEquals([isFused(options, { ...options }), isFused(options, {}), isFused({}, options)], [
-      true,
-      false,
-      false,
-    ]);
+    assertEquals(
+      [isFused(options, { ...options }), isFused(options, {}), isFused({}, options)],
+      [true, false, false],
+    );
   }
   assert(isFused({ pure: false, priority: 1 }, {}, { priority: 1 }));
   assert(!isFused({ signal }, { signal: new AbortController().signal }));

@@ -16,13 +16,17 @@ export function openDetachedSession(
   program: DetachedProgram,
   { name, signal, timeout = Infinity, reconnect = Infinity }: ClientOptions,
 ): Promise<Session> {
-  return Session.open(program.scheduler, {
-    ...name !== undefined && { name },
-    ...signal !== undefined && { signal },
-    timeout,
-    reconnect,
-    config: taskClientConfig(program.clientSettings),
-    directToWorkers: false,
-    hasHeartbeatThread: false,
-  }, { ...systemPlatform, network: new WorkerNetwork(program) });
+  return Session.open(
+    program.scheduler,
+    {
+      ...name !== undefined && { name },
+      ...signal !== undefined && { signal },
+      timeout,
+      reconnect,
+      config: taskClientConfig(program.clientSettings),
+      directToWorkers: false,
+      hasHeartbeatThread: false,
+    },
+    { ...systemPlatform, network: new WorkerNetwork(program) },
+  );
 }

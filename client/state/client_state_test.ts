@@ -251,10 +251,10 @@ Deno.test("ClientState ignores late reports about keys that are no longer wanted
   const client = new Client();
   const a = client.submit(INC, "a");
   client.release(a);
-  client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] }, {
-    op: "cancelled-keys",
-    keys: [a.key],
-  });
+  client.told(
+    { op: "key-in-memory", key: a.key, workers: [WORKER] },
+    { op: "cancelled-keys", keys: [a.key] },
+  );
   assertEquals([a.status, a.workers], ["cancelled", []]);
 });
 
@@ -277,12 +277,10 @@ Deno.test("ClientState cancels what an unsendable message asked for, and nothing
   const [message] = client.flush();
   if (message === undefined) throw new TypeError("Nothing was sent");
   const { ended } = client.do({ op: "unsendable", message, reason: "too large" });
-  assertEquals([old.status, again.status, b.status, b.reason], [
-    "pending",
-    "cancelled",
-    "cancelled",
-    "too large",
-  ]);
+  assertEquals(
+    [old.status, again.status, b.status, b.reason],
+    ["pending", "cancelled", "cancelled", "too large"],
+  );
   assertEquals(ended, [again, b]);
   assertEquals(client.flush(), [
     { op: "client-releases-keys", keys: [b.key] },
@@ -294,12 +292,10 @@ Deno.test("ClientState cancels everything when the scheduler is gone", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   const effects = client.do({ op: "disconnect", reason: "gone" });
-  assertEquals([a.status, a.reason, effects.ended.length, effects.isFlushDue], [
-    "cancelled",
-    "gone",
-    1,
-    false,
-  ]);
+  assertEquals(
+    [a.status, a.reason, effects.ended.length, effects.isFlushDue],
+    ["cancelled", "gone", 1, false],
+  );
   assertEquals(client.state.snapshot(), { keys: [], functions: new Map(), waiting: 0 });
 });
 
@@ -360,10 +356,10 @@ Deno.test("ClientState sends a known task again in each turn, and keeps what it 
   assertStrictEquals(client.submit(INC, "a"), again);
   assertEquals([again.status, again.result], ["finished", new Uint8Array([7])]);
   const [graph, ...others] = client.flush();
-  assertEquals([graph?.op === "update-graph" && graph.groups, others], [
-    [{ function: INC.hash, tasks: [row("a")] }],
-    [],
-  ]);
+  assertEquals(
+    [graph?.op === "update-graph" && graph.groups, others],
+    [[{ function: INC.hash, tasks: [row("a")] }], []],
+  );
   client.release(a);
   client.release(again);
   assertEquals([client.flush(), client.state.snapshot().keys[0]?.futures], [[], 1]);
@@ -424,11 +420,10 @@ Deno.test("ClientState immediately cancels a task with a cancelled input, and do
   client.cancel(a);
   client.flush();
   const b = client.submit(INC, "b", NO_ANNOTATIONS, a);
-  assertEquals([b.status, b.reason, client.flush()], [
-    "cancelled",
-    `it takes "a", which was cancelled: enough`,
-    [],
-  ]);
+  assertEquals(
+    [b.status, b.reason, client.flush()],
+    ["cancelled", `it takes "a", which was cancelled: enough`, []],
+  );
 });
 
 Deno.test("ClientState cancels a task whose input later turns out to be cancelled", () => {
@@ -476,10 +471,11 @@ Deno.test("ClientState without acknowledgements applies every report to the curr
   });
   const key = "theirs" as Key;
   const keyRef = wantedBy(state.handle([{ op: "desire", key }], 0));
-  assertEquals(state.handle([{ op: "flush" }], 0).messages, [{ op: "client-desires-keys", keys: [key] }, {
-    op: "report-key",
-    key: "theirs" as Key,
-  }, { op: "heartbeat-client" }]);
+  assertEquals(state.handle([{ op: "flush" }], 0).messages, [
+    { op: "client-desires-keys", keys: [key] },
+    { op: "report-key", key: "theirs" as Key },
+    { op: "heartbeat-client" },
+  ]);
   state.handle([{ op: "key-in-memory", key }], 0);
   assertEquals(keyRef.status, "finished");
   // The report may be about an earlier request for the key, and the last request recreates the task.

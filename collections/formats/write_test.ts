@@ -89,9 +89,12 @@ Deno.test("readParquet splits by row group, converts the named columns, and repo
   const url = await writeRows("parquet", folder.path, [rows]);
   const options = { columns: { id: "number" }, blockSize: 1000 } as const;
   const { splits, skipped } = await readSplits("parquet", url, { ...options, badRows: "skip" });
-  assertEquals([splits.map(({ length }) => length), splits[1]?.at(-1), skipped.length], [[100_000, 9], {
-    id: 100_009,
-  }, 1]);
+  assertEquals(
+    [splits.map(({ length }) => length), splits[1]?.at(-1), skipped.length],
+    [[100_000, 9], {
+      id: 100_009,
+    }, 1],
+  );
   await assertRejects(
     () => readRows("parquet", url, options),
     BadFileError,

@@ -20,10 +20,10 @@ Deno.test("RateLimitedLog allows a burst of 200 lines per host, then 10 per seco
   log.write("10.0.0.1", "last");
   assertEquals(lines.slice(202), ["last (9 earlier lines about peers were suppressed)"]);
   for (let i = 0; i < 1000; i++) log.write("10.0.0.1", "x");
-  assertEquals([lines.length, lines.at(-1)], [
-    203 + 200,
-    "Further lines about 10.0.0.1 are suppressed: there are too many",
-  ]);
+  assertEquals(
+    [lines.length, lines.at(-1)],
+    [203 + 200, "Further lines about 10.0.0.1 are suppressed: there are too many"],
+  );
 });
 
 Deno.test("RateLimitedLog: one host does not use up the quota of another", () => {
@@ -36,10 +36,10 @@ Deno.test("RateLimitedLog: one host does not use up the quota of another", () =>
 Deno.test("RateLimitedLog limits the lines about all hosts together, and the number of remembered hosts", () => {
   const { log, lines, time } = logOf();
   for (let i = 0; i < 100_000; i++) log.write(`host-${i}`, "x");
-  assertEquals([lines.length, lines.at(-1)], [
-    1001,
-    "Further lines about peers are suppressed: there are too many",
-  ]);
+  assertEquals(
+    [lines.length, lines.at(-1)],
+    [1001, "Further lines about peers are suppressed: there are too many"],
+  );
   time.now = 1000;
   log.write("another", "y");
   assertEquals(lines.slice(1001), ["y (99000 earlier lines about peers were suppressed)"]);

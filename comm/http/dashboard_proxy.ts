@@ -72,14 +72,17 @@ export class DashboardProxy implements AsyncDisposable {
     await get("/health", signal);
     const ending = new PageEnding(get, isProgram);
     const listener = resources.use(
-      await HttpListener.start({ ...proxyRoutes(get), "/ending": ending.route }, {
-        guard: null,
-        address: `${LOOPBACK}:${port}`,
-        port,
-        what: "the dashboard",
-        prefix: crypto.getRandomValues(new Uint8Array(TOKEN_BYTES)).toHex(),
-        commOptions: {},
-      }),
+      await HttpListener.start(
+        { ...proxyRoutes(get), "/ending": ending.route },
+        {
+          guard: null,
+          address: `${LOOPBACK}:${port}`,
+          port,
+          what: "the dashboard",
+          prefix: crypto.getRandomValues(new Uint8Array(TOKEN_BYTES)).toHex(),
+          commOptions: {},
+        },
+      ),
     );
     resources.defer(() => ending.announce()); // runs first
     return new DashboardProxy(listener.urlOf("status", LOOPBACK), resources.move());

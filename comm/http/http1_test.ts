@@ -99,9 +99,10 @@ Deno.test("serveHttp closes a connection that sends too much data before the res
 Deno.test("serveHttp stops an idle event stream when its client disconnects", async () => {
   const { stream, leave } = visitor("GET / HTTP/1.1\r\n\r\n");
   const stopped = Promise.withResolvers<void>();
-  const events = new ReadableStream<Uint8Array>({ pull: leave, cancel: () => stopped.resolve() }, {
-    highWaterMark: 0,
-  });
+  const events = new ReadableStream<Uint8Array>(
+    { pull: leave, cancel: () => stopped.resolve() },
+    { highWaterMark: 0 },
+  );
   const headers = { "content-type": "text/event-stream" };
   await serveHttp(stream, () => Promise.resolve(new Response(events, { headers })), PATIENT);
   await stopped.promise;

@@ -393,10 +393,10 @@ Deno.test("ConnectionPool waits for dials only briefly, and fails all queued req
   };
   assertEquals([await afterLooks(DIAL_CHECKS), await afterLooks(1)], [8, 24]);
   for (const dial of dials) dial.reject(new CommTimeoutError(address, "no answer"));
-  assertEquals([new Set(await Promise.all(calls)), dials.length], [
-    new Set(["CommTimeoutError: no answer"]),
-    24,
-  ]);
+  assertEquals(
+    [new Set(await Promise.all(calls)), dials.length],
+    [new Set(["CommTimeoutError: no answer"]), 24],
+  );
 });
 
 Deno.test("ConnectionPool does not hold up requests to one peer for dials that hang at another", async () => {

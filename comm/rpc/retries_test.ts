@@ -49,11 +49,7 @@ Deno.test("ConnectionPool asks again for data as often as the configuration says
     },
   };
   for (
-    const [given, operation, tries] of [[config, data, 3], [config, act, 1], [
-      new Config(),
-      data,
-      1,
-    ]] as const
+    const [given, operation, tries] of [[config, data, 3], [config, act, 1], [new Config(), data, 1]] as const
   ) {
     dials = 0;
     await using pool = new ConnectionPool({ ...await loadCommOptions({}, "client", given), platform });

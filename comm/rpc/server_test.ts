@@ -426,13 +426,16 @@ Deno.test("Server blocks only the peer that does not read its large replies", as
   const all = Promise.withResolvers<void>();
   await using server = new Server({
     name: "Scheduler",
-    operations: testOperations({
-      much: () => {
-        if (++begun === 3) all.resolve();
-        return new Uint8Array(32 * 2 ** 20); // more than the sockets hold
+    operations: testOperations(
+      {
+        much: () => {
+          if (++begun === 3) all.resolve();
+          return new Uint8Array(32 * 2 ** 20); // more than the sockets hold
+        },
+        little: () => begun,
       },
-      little: () => begun,
-    }, { much: { answer: "large" } }),
+      { much: { answer: "large" } },
+    ),
     limits: { answersPerPeer: 2 },
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -478,10 +481,10 @@ async function withFullLanes() {
   };
   const server = new Server({
     name: "Peer",
-    operations: testOperations({ look: answer, gather: answer }, {
-      look: { answer: "question" },
-      gather: { answer: "large" },
-    }),
+    operations: testOperations(
+      { look: answer, gather: answer },
+      { look: { answer: "question" }, gather: { answer: "large" } },
+    ),
     limits: { links: 100, linksPerHost: 100, answersPerPeer: 2, stallTimeout: 300_000 },
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -564,13 +567,16 @@ for (const scheme of ["tcp", "inproc"] as const) {
     const gone = Promise.withResolvers<unknown>();
     await using server = new Server({
       name: "Test",
-      operations: testOperations({
-        wait: async (_request, _comm, signal) => {
-          waiting.resolve();
-          await new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+      operations: testOperations(
+        {
+          wait: async (_request, _comm, signal) => {
+            waiting.resolve();
+            await new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+          },
+          brief: () => "brief",
         },
-        brief: () => "brief",
-      }, { wait: { mayWait: true }, brief: { mayWait: true } }),
+        { wait: { mayWait: true }, brief: { mayWait: true } },
+      ),
     });
     const listener = await server.listen(scheme === "tcp" ? "tcp://127.0.0.1:0" : "inproc://");
     const comm = await connect(listener.contactAddress);

@@ -78,9 +78,10 @@ Deno.test("Server answers other peers while it encodes a very long reply", async
   }
   await using server = new Server({
     name: "Server",
-    operations: testOperations({ all: () => new Entries(entries()), ping: () => "pong" }, {
-      all: { answer: "question" },
-    }),
+    operations: testOperations(
+      { all: () => new Entries(entries()), ping: () => "pong" },
+      { all: { answer: "question" } },
+    ),
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
   await using one = await connect(contactAddress);
@@ -96,13 +97,16 @@ Deno.test("Server skips queued requests whose connections have closed", async ()
   let begun = 0;
   const server = new Server({
     name: "Scheduler",
-    operations: testOperations({
-      much: () => {
-        begun++;
-        return new Uint8Array(32 * 2 ** 20); // more than the sockets hold
+    operations: testOperations(
+      {
+        much: () => {
+          begun++;
+          return new Uint8Array(32 * 2 ** 20); // more than the sockets hold
+        },
+        little: () => begun,
       },
-      little: () => begun,
-    }, { much: { answer: "large" } }),
+      { much: { answer: "large" } },
+    ),
     limits: { answersPerPeer: 1 },
   });
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");

@@ -30,9 +30,10 @@ Deno.test("StringSet behaves like a Set, and stores no numeric string without a 
   const set = new StringSet(TEXTS);
   assert(![...Set.prototype.values.call(set)].some((text) => isNumber(String(text))));
   const plain = new Set(TEXTS);
-  assertEquals([[...set], [...set.keys()], [...set.entries()]], [[...plain], [...plain], [
-    ...plain.entries(),
-  ]]);
+  assertEquals(
+    [[...set], [...set.keys()], [...set.entries()]],
+    [[...plain], [...plain], [...plain.entries()]],
+  );
   const seen: unknown[] = [];
   set.forEach((text, same, of) => seen.push(text, same, of === set));
   assertEquals(seen, TEXTS.flatMap((text) => [text, text, true]));

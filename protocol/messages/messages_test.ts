@@ -85,10 +85,14 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "exit-code": { code: INTEGER },
   "client-needs-keys": { keys: NAMED_KEYS },
   "positions-located": {
-    places: kind(same([["f:1:2", "file:///a.ts:3:4"], ["f:1:3", null]], []), [ABSENT, [1], [[
-      "f:1:2",
-      long(501),
-    ]]]),
+    places: kind(same([["f:1:2", "file:///a.ts:3:4"], ["f:1:3", null]], []), [
+      ABSENT,
+      [1],
+      [[
+        "f:1:2",
+        long(501),
+      ]],
+    ]),
   },
   "reads-checked": { run_id: NUMBER, keys: NAMED_KEYS, read: BOOLEAN },
   "cancel-keys": {
@@ -222,9 +226,12 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
     stimulus_id: TEXT,
     who_has: HOLDERS,
     nbytes: KEYED,
-    resource_restrictions: kind(same(ABSENT, null, {}, { GPU: 0.5 }), [[1], "GPU", { GPU: -1 }, {
-      GPU: "1",
-    }]),
+    resource_restrictions: kind(same(ABSENT, null, {}, { GPU: 0.5 }), [
+      [1],
+      "GPU",
+      { GPU: -1 },
+      { GPU: "1" },
+    ]),
     annotations: kind(same({}, { timeout: "1s" }), [ABSENT, null, "x"]),
     skip_rule: kind(same("never", 7, ABSENT), ["always", null]),
     run_spec: kind(same(["f", ARGS, []])), // run_spec_test.ts

@@ -94,13 +94,12 @@ Deno.test("decodeMsgpack refuses every truncation of a message", () => {
 });
 
 Deno.test("decodeMsgpack rejects lengths that exceed the input before it allocates", () => {
-  const hostile = [[0xdd, 255, 255, 255, 255], [0xdf, 255, 255, 255, 255], [0xc6, 255, 255, 255, 255], [
-    0xdb,
-    255,
-    255,
-    255,
-    255,
-  ]];
+  const hostile = [
+    [0xdd, 255, 255, 255, 255],
+    [0xdf, 255, 255, 255, 255],
+    [0xc6, 255, 255, 255, 255],
+    [0xdb, 255, 255, 255, 255],
+  ];
   for (const bytes of hostile) {
     assertThrows(
       () => decodeMsgpack(Uint8Array.from([...bytes, 1, 2])),
@@ -245,9 +244,13 @@ Deno.test("encodePlain rejects any value that would not round-trip", () => {
   for (const value of [...refused, ...more, ...keys]) assertEquals(encodePlain(value), undefined);
   const row = [1];
   class Row extends Array<number> {}
-  const changed = [[row, row], Object.assign([1], { x: 1 }), Row.of(1), { [Symbol("s")]: 1 }, {
-    __proto__: null,
-  }];
+  const changed = [
+    [row, row],
+    Object.assign([1], { x: 1 }),
+    Row.of(1),
+    { [Symbol("s")]: 1 },
+    { __proto__: null },
+  ];
   for (const value of changed) assertEquals(encodePlain([value]), undefined);
   assertEquals(encodePlain([row, [1]]), encodeMsgpack([[1], [1]]));
 });

@@ -12,11 +12,10 @@ Deno.test("decodeMsgpack reads every kind of number exactly, at each end of a li
       const rest = Array.from({ length }, (_, i) => i);
       const lists = [[odd, ...rest], [...rest, odd]];
       const [first = [], last = []] = decodeMsgpack(encodeMsgpack(lists)) as unknown[][];
-      assertEquals([first, last, Object.is(first[0], odd), Object.is(last[length], odd)], [
-        ...lists,
-        true,
-        true,
-      ]);
+      assertEquals(
+        [first, last, Object.is(first[0], odd), Object.is(last[length], odd)],
+        [...lists, true, true],
+      );
     }
   }
 });

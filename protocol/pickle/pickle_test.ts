@@ -218,11 +218,11 @@ Deno.test("decodePickle accepts out-of-band buffers in their order", () => {
 
 Deno.test("pickleBytesTuple writes a tuple of bytes, of any length", () => {
   for (
-    const items of [[], [Uint8Array.of(1, 2)], [
-      new Uint8Array(0),
-      new Uint8Array(300).fill(7),
-      Uint8Array.of(3),
-    ]]
+    const items of [
+      [],
+      [Uint8Array.of(1, 2)],
+      [new Uint8Array(0), new Uint8Array(300).fill(7), Uint8Array.of(3)],
+    ]
   ) {
     assertEquals(decodePickle(joinBytes(pickleBytesTuple(items))), new PyTuple(items));
   }

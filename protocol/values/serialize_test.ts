@@ -248,11 +248,10 @@ Deno.test("deserializeValue gives errors back with class, stack, cause and error
   const back = roundTrip({ error }) as { readonly error: RangeError };
   assert(back.error instanceof RangeError && back.error.cause instanceof TypeError);
   assertEquals(back.error.stack, error.stack);
-  assertEquals([back.error.message, back.error.cause.message, back.error.cause.cause], [
-    "outer",
-    "inner",
-    5n,
-  ]);
+  assertEquals(
+    [back.error.message, back.error.cause.message, back.error.cause.cause],
+    ["outer", "inner", 5n],
+  );
   assertEquals(Object.keys(back.error), []);
   class OwnError extends Error {
     override readonly name = "OwnError";
@@ -532,10 +531,10 @@ Deno.test("deserializeWithViews makes no copy of a typed array in shared memory,
     array.frames,
   );
   for (const value of [deserializeWithViews(array), ...deserializeWithViews(list) as unknown[]]) {
-    assertEquals([isStoredView(value as Float64Array), (value as Float64Array).slice()], [
-      true,
-      Float64Array.of(1, 2),
-    ]);
+    assertEquals(
+      [isStoredView(value as Float64Array), (value as Float64Array).slice()],
+      [true, Float64Array.of(1, 2)],
+    );
   }
   assertEquals(deserializeWithViews(serializeValue("text")), "text");
 });

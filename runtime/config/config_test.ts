@@ -511,10 +511,10 @@ Deno.test("loadConfig expands dotted keys, except in sections of names and in th
   assertEquals(config.get("distributed.comm.require-encryption"), true);
   assertEquals(config.get("distributed.scheduler.work-stealing"), false);
   assertEquals({ ...config.section("distributed.worker.resources") }, { "nvidia.com/gpu": 1 });
-  assertEquals(config.flat("distributed.logging"), [["distributed", "info"], [
-    "distributed.worker",
-    "debug",
-  ]]);
+  assertEquals(config.flat("distributed.logging"), [
+    ["distributed", "info"],
+    ["distributed.worker", "debug"],
+  ]);
   assertEquals(Object.keys(config.section("kubernetes")), ["app.kubernetes.io/name"]);
   assertEquals(new Config().with({ distributed: { "scheduler.allowed-failures": 9 } }).get(KEY), 9);
   assertEquals(loadConfig({ env: { DASK_DISTRIBUTED: "{'scheduler.allowed-failures': 8}" } }).get(KEY), 8);

@@ -118,10 +118,10 @@ Deno.test("Validators accept exactly the values that they describe", () => {
       [TIMEOUT, [0, Infinity, "30s", "5"], ["", "5 parsecs", -1, "-1s", {}]],
     ];
   for (const [kind, right, wrong] of cases) {
-    assertEquals([
-      right.filter((value) => !kind.accepts(value)),
-      wrong.filter((value) => kind.accepts(value)),
-    ], [[], []]);
+    assertEquals(
+      [right.filter((value) => !kind.accepts(value)), wrong.filter((value) => kind.accepts(value))],
+      [[], []],
+    );
   }
 });
 

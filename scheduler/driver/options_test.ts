@@ -59,22 +59,19 @@ Deno.test("schedulerSettings: options override configuration, which overrides th
   const configured = schedulerSettings({}, config);
   assertEquals([configured.state.idleTimeout, configured.state.workerTtl], [3600, Infinity]);
   const { state } = configured;
-  assertEquals([state.memoryMeasure, state.rebalance?.measure, state.recentToOldTime], [
-    "managed_total",
-    "managed",
-    60,
-  ]);
+  assertEquals(
+    [state.memoryMeasure, state.rebalance?.measure, state.recentToOldTime],
+    ["managed_total", "managed", 60],
+  );
   assertEquals([state.failuresKept, state.eventsCleanupDelay], [9, 60]);
-  assertEquals([state.groupRules, state.graphItems], [
-    { rootishGroups: 6, rootishTasks: 7, dataSize: 2 ** 20 },
-    8,
-  ]);
-  assertEquals([state.allowedFailures, state.validate, state.workerSaturation, state.bandwidth], [
-    5,
-    true,
-    Infinity,
-    1e9,
-  ]);
+  assertEquals(
+    [state.groupRules, state.graphItems],
+    [{ rootishGroups: 6, rootishTasks: 7, dataSize: 2 ** 20 }, 8],
+  );
+  assertEquals(
+    [state.allowedFailures, state.validate, state.workerSaturation, state.bandwidth],
+    [5, true, Infinity, 1e9],
+  );
   assertEquals(state.defaultTaskDurations?.["my_task"], 3600);
   const stealing = (name: string, value: boolean | string) =>
     schedulerSettings({}, new Config().with({ [`distributed.scheduler.${name}`]: value })).state
@@ -114,10 +111,11 @@ Deno.test("schedulerSettings selects tls if certificates are given by options or
 });
 
 for (
-  const [key, value] of [["worker-saturation", 0], ["default-task-durations.x", "soon"], [
-    "allowed-failures",
-    -1,
-  ]]
+  const [key, value] of [
+    ["worker-saturation", 0],
+    ["default-task-durations.x", "soon"],
+    ["allowed-failures", -1],
+  ]
 ) {
   Deno.test(`schedulerSettings refuses ${key}: ${value}, naming the setting`, () => {
     const config = new Config().with({ [`distributed.scheduler.${key}`]: value });

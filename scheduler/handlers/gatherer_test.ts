@@ -42,19 +42,22 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
     timer: () => () => {},
   };
   const orders = { count: 0 };
-  const gatherer = new Gatherer({
-    workers: {
-      isAbsent: () => false,
-      isOpenToPython: () => true,
-      whyExpired: () => undefined,
-      freesOf: () => orders.count,
-      willFree: (_worker, _key, frees) => orders.count > frees,
+  const gatherer = new Gatherer(
+    {
+      workers: {
+        isAbsent: () => false,
+        isOpenToPython: () => true,
+        whyExpired: () => undefined,
+        freesOf: () => orders.count,
+        willFree: (_worker, _key, frees) => orders.count > frees,
+      },
+      onUnreachable: (worker, keys, reason) => void unreachable.push([worker, keys, reason]),
+      pool,
+      holders: (keys) => new Map(keys.map((key) => [key, holders])),
+      onLacking: (worker, keys) => void lacking.push([worker, keys]),
     },
-    onUnreachable: (worker, keys, reason) => void unreachable.push([worker, keys, reason]),
-    pool,
-    holders: (keys) => new Map(keys.map((key) => [key, holders])),
-    onLacking: (worker, keys) => void lacking.push([worker, keys]),
-  }, { clock, ids: { ...systemIds, random: () => 0.5 } });
+    { clock, ids: { ...systemIds, random: () => 0.5 } },
+  );
   return { gatherer, lacking, unreachable, asked, slept, orders };
 }
 

@@ -111,10 +111,11 @@ function workerTable(workers: readonly (readonly [string, WorkerIdentity])[], no
 
 function workersPage({ identity, clock }: InfoScheduler): Response {
   const { address, workers, n_workers, waiting = [] } = identity(ROWS);
-  const links = [["status", "Dashboard"], ["info/main/exceptions.html", "Exceptions"], [
-    "info/main/logs.html",
-    "Log",
-  ]];
+  const links = [
+    ["status", "Dashboard"],
+    ["info/main/exceptions.html", "Exceptions"],
+    ["info/main/logs.html", "Log"],
+  ];
   const more = n_workers > ROWS ? markup`<p>Showing ${ROWS} of ${n_workers} workers.</p>` : "";
   return htmlPage(
     `Scheduler ${address}`,
@@ -123,10 +124,10 @@ function workersPage({ identity, clock }: InfoScheduler): Response {
 <h2>Workers</h2>
 ${workerTable(Object.entries(workers), clock.time())}${more}
 ${
-      waiting.map(({ tasks, graphs, reason }) =>
-        markup`<p>Unrunnable tasks (${tasks + graphs}): ${reason}.</p>`
-      )
-    }`,
+  waiting.map(({ tasks, graphs, reason }) =>
+    markup`<p>Unrunnable tasks (${tasks + graphs}): ${reason}.</p>`
+  )
+}`,
   );
 }
 
@@ -178,11 +179,11 @@ async function taskPage(
     markup`${task === undefined ? markup`<p>This task has been forgotten.</p>` : taskTable(task, why)}
 ${task?.failure ? failureText(task.failure) : ""}
 ${
-      task === undefined ? "" : [
-        markup`<h2>Dependencies</h2>${refsTable(task.dependencies)}`,
-        markup`<h2>Dependents</h2>${refsTable(task.dependents)}`,
-      ]
-    }
+  task === undefined ? "" : [
+    markup`<h2>Dependencies</h2>${refsTable(task.dependencies)}`,
+    markup`<h2>Dependents</h2>${refsTable(task.dependents)}`,
+  ]
+}
 <h2>Transitions</h2>
 ${table(["Time", "From", "To", "Stimulus"], times)}`,
   );

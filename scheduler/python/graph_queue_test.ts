@@ -263,10 +263,10 @@ Deno.test("GraphQueue.whenDeliveredIfNeeded waits for all messages if a fire-and
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);
-  assertEquals([queue.whenDeliveredIfNeeded(ALICE), queue.whenDeliveredIfNeeded(BOB)], [
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [queue.whenDeliveredIfNeeded(ALICE), queue.whenDeliveredIfNeeded(BOB)],
+    [undefined, undefined],
+  );
   queue.receive(ALICE, [graphOf("y"), { op: "fire-and-forget", keys: ["y" as Key] }]);
   const delivered = queue.whenDeliveredIfNeeded(ALICE)?.then(() => [...host.delivered]);
   requests[0]?.answer();

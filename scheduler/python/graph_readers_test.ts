@@ -63,11 +63,10 @@ class PythonCluster extends SchedulerFixture {
 
 Deno.test("firstReader finds the Python worker with the fewest tasks, skipping those that were tried", () => {
   const cluster = new PythonCluster(2);
-  assertEquals([cluster.reader(0), cluster.reader(0, 1), cluster.reader(0, 1, 2)], [
-    worker(1),
-    worker(2),
-    undefined,
-  ]);
+  assertEquals(
+    [cluster.reader(0), cluster.reader(0, 1), cluster.reader(0, 1, 2)],
+    [worker(1), worker(2), undefined],
+  );
   cluster.assign("x", 1);
   assertEquals(cluster.reader(0), worker(2));
 });

@@ -56,10 +56,13 @@ Deno.test("A restart cancels the keys of all clients, and notifies them", () => 
   const { toWorker, toClient } = fixture.state.handle([{ op: "cancel-all", stimulusId: "again" }], 2000);
   assertEquals([Array.from(toWorker, ([worker]) => worker), freed(fixture.flush(), A)], [[A], ["x", "y"]]);
   const reason = "the cluster was restarted";
-  assertEquals([...toClient], [
-    [ALICE, [{ op: "cancelled-keys", keys: keys("x", "y"), reason }, { op: "restart" }]],
-    [BOB, [{ op: "cancelled-keys", keys: keys("x"), reason }, { op: "restart" }]],
-  ]);
+  assertEquals(
+    [...toClient],
+    [
+      [ALICE, [{ op: "cancelled-keys", keys: keys("x", "y"), reason }, { op: "restart" }]],
+      [BOB, [{ op: "cancelled-keys", keys: keys("x"), reason }, { op: "restart" }]],
+    ],
+  );
   assertEquals([fixture.state.tasks.size, fixture.state.clients.size], [0, 2]);
 });
 

@@ -32,10 +32,13 @@ Deno.test("signRequest gives each join a new id, a renewal the same, and a clien
 
   const allowed = { ...WORKER, allowSubmit: true };
   const renewed = await signRequest(scheduler, allowed, (await makeRequest(WORKER.id)).request, DAY_MS);
-  assertEquals([ownerOf(renewed.workerCert), ownerOf(renewed.clientCert)], [allowed, {
-    ...allowed,
-    kind: "client",
-  }]);
+  assertEquals(
+    [ownerOf(renewed.workerCert), ownerOf(renewed.clientCert)],
+    [allowed, {
+      ...allowed,
+      kind: "client",
+    }],
+  );
   // A peer that knows only rules must not take the tasks for an administrator.
   assertEquals(
     new AuthorizationRules(pki.rules).grant(parseCertificate(renewed.clientCert ?? "")),

@@ -157,8 +157,8 @@ Deno.test("Credentials does not warn of a joined worker's short certificate, and
   await using own = new Credentials(worker);
   await using others = new Credentials(scheduler);
   assertEquals([log.lines, own.metrics(), others.facts()?.peers], [[], {}, []]);
-  assertEquals([own.facts()?.certificate.auto_renewed, others.facts()?.certificate.auto_renewed], [
-    true,
-    undefined,
-  ]);
+  assertEquals(
+    [own.facts()?.certificate.auto_renewed, others.facts()?.certificate.auto_renewed],
+    [true, undefined],
+  );
 });

@@ -59,10 +59,10 @@ export function withPolicy(
   const lists = crls.flatMap((der) => parseLists(der, "The scheduler's policy"));
   const trust = new PeerTrustPolicy(
     cas,
-    new Revocation([...own.revocation.lists, ...lists], [
-      ...own.revocation.entries,
-      ...checkRevoked(revoked),
-    ]),
+    new Revocation(
+      [...own.revocation.lists, ...lists],
+      [...own.revocation.entries, ...checkRevoked(revoked)],
+    ),
     own.rules,
     { ...own.joining, ...issuers && { roots: issuers } },
     { rules: rules && new AuthorizationRules(checkAuthorization({ rules })), ownRevocation: own.revocation },

@@ -46,10 +46,11 @@ export function admit(
   const cas = context.trust.anchors(acceptsTokens);
   const now = new Date(wallNow());
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
-  const verdict = context.trust.admit(chain, { now, purpose }, {
-    acceptsTokens,
-    isScheduler: expect === "scheduler",
-  });
+  const verdict = context.trust.admit(
+    chain,
+    { now, purpose },
+    { acceptsTokens, isScheduler: expect === "scheduler" },
+  );
   if ("kind" in verdict) {
     const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
     throw policyRefusal(

@@ -124,10 +124,11 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
 Deno.test("diagnose ends on certificates that sign each other in a circle", async () => {
   const other = await TestCa.make("b");
   const [a, b] = [parseCertificate((await other.intermediate("a")).pem), parseCertificate(other.pem)];
-  const circle = [withExtensions(a, { isCa: false }), { ...b, issuer: a.subject }, {
-    ...a,
-    issuer: b.subject,
-  }];
+  const circle = [
+    withExtensions(a, { isCa: false }),
+    { ...b, issuer: a.subject },
+    { ...a, issuer: b.subject },
+  ];
   assertMatch(of(circle), /is signed by|above it/);
 });
 

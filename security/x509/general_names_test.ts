@@ -42,9 +42,13 @@ const CASES: readonly (readonly [bounds: Bounds, within: readonly Names[], outsi
     [[], acme, [dns("a.ACME.example"), dns("b.acme.example")], [uri("a://b")], [ip(1, 2, 3, 4)]],
     [[dns("example")], [dns("xacme.example")], [dns("a.acme.example"), dns("b.example")]],
   ],
-  [{ permitted: [...acme, dns("b.example")] }, [[dns("x.acme.example"), dns("b.example")]], [[
-    dns("c.example"),
-  ]]],
+  [
+    { permitted: [...acme, dns("b.example")] },
+    [[dns("x.acme.example"), dns("b.example")]],
+    [[
+      dns("c.example"),
+    ]],
+  ],
   [{ permitted: [dns(".acme.example")] }, [[dns("a.acme.example")]], [acme]],
   [{ permitted: [dns("")] }, [[dns("a.example")]], [[dns("a..b")]]],
   [

@@ -38,11 +38,10 @@ Deno.test("makeCertificate writes what was asked for", async () => {
   const certificate = parseCertificate(await makeCertificate(content));
   assertEquals(certificate.subject, subject);
   assertEquals(certificate.issuer, subject);
-  assertEquals([certificate.version, certificate.validFrom, certificate.validTo], [
-    3,
-    content.validFrom,
-    content.validTo,
-  ]);
+  assertEquals(
+    [certificate.version, certificate.validFrom, certificate.validTo],
+    [3, content.validFrom, content.validTo],
+  );
   assert(isSignedBy(certificate.raw, certificate));
   assertMatch(certificate.serial, /^[4-7][\dA-F]{31}$/);
   const [a, b] = [await makeCertificate(content), await makeCertificate(content)].map(parseCertificate);

@@ -48,8 +48,12 @@ function test(name: string, run: (client: Client, cluster: TestCluster) => Promi
 function property(name: string, holds: (bag: Bag<Row>, rows: Row[], count: number) => Promise<void>): void {
   test(name, (client) =>
     fc.assert(
-      fc.property(rowsOf(60), partitions, partitions, (rows, partitions, count) =>
-        holds(from(client, rows, { partitions }), rows, count)),
+      fc.property(
+        rowsOf(60),
+        partitions,
+        partitions,
+        (rows, partitions, count) => holds(from(client, rows, { partitions }), rows, count),
+      ),
       { numRuns: 12, seed: 93 },
     ));
 }

@@ -31,9 +31,10 @@ Deno.test("Folders such as year=2024 give columns, and includePath the file", as
 Deno.test("A file's own column wins over its folder, and both give one type", async () => {
   using folder = new Folder();
   const csv = folder.file("day=2024-01/a.csv", "v,day\n1,2024-01-31\n2,\n");
-  assertEquals(await readRows("csv", csv, { columns: { day: "date?" } }), [{ day: new Date("2024-01-31") }, {
-    day: null,
-  }]);
+  assertEquals(await readRows("csv", csv, { columns: { day: "date?" } }), [
+    { day: new Date("2024-01-31") },
+    { day: null },
+  ]);
   await writeRows("parquet", `${folder.path}/p`, [[{ v: 1, year: 2023 }]]);
   await writeRows("parquet", `${folder.path}/p/year=2024`, [[{ v: 2 }]]);
   assertEquals(await readRows("parquet", `${folder.path}/p`), [{ v: 1, year: 2023 }, { v: 2, year: 2024 }]);
@@ -59,10 +60,10 @@ Deno.test("A column that only some files have is in all rows", async () => {
 
 Deno.test("The folder of a table format is refused by name, but a file in it can be read", async () => {
   for (
-    const [mark, name] of [["_delta_log/0.json", "Delta Lake"], [
-      "metadata/v1.metadata.json",
-      "Iceberg",
-    ]] as const
+    const [mark, name] of [
+      ["_delta_log/0.json", "Delta Lake"],
+      ["metadata/v1.metadata.json", "Iceberg"],
+    ] as const
   ) {
     using folder = new Folder();
     const data = `${folder.path}/${name === "Iceberg" ? "data/" : ""}day=1`;

@@ -269,11 +269,11 @@ Deno.test("The dashboard's graph shows pending tasks and functions, and works wi
 
 Deno.test("The dashboard lists who was refused, when and why", async () => {
   await using stack = new AsyncDisposableStack();
-  const rules = [{ cn: "scheduler", role: "scheduler" }, { cn: "worker", role: "worker" }, {
-    cn: "client",
-    role: "client",
-    access: "administer",
-  }] as const;
+  const rules = [
+    { cn: "scheduler", role: "scheduler" },
+    { cn: "worker", role: "worker" },
+    { cn: "client", role: "client", access: "administer" },
+  ] as const;
   const own = await Security.temporary();
   const { scheduler: { address }, url } = stack.use(
     await startScheduler({ ...own, authorization: { rules } }),

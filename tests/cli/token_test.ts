@@ -35,9 +35,11 @@ async function signedFor(path: string, text: string): Promise<string | undefined
   const { context } = await loadCommOptions(undefined, "scheduler", loadConfig({ path, env: {} }));
   assert(context !== undefined);
   const { cert, id } = decodeToken(text);
-  const verdict = context.trust.admit([parseCertificate(cert)], { now: new Date(), purpose: "client" }, {
-    acceptsTokens: true,
-  });
+  const verdict = context.trust.admit(
+    [parseCertificate(cert)],
+    { now: new Date(), purpose: "client" },
+    { acceptsTokens: true },
+  );
   if ("kind" in verdict || verdict.joined === undefined) return undefined;
   return (await signRequest(context, verdict.joined, (await makeRequest(id)).request, 3_600_000)).workerCert;
 }

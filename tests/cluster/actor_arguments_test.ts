@@ -130,10 +130,10 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
 
     await t.step("a task that is cancelled gets an error, and can clean up", async () => {
       using slow = await client.actor(Notes);
-      assertEquals([await slow.tell(notes), await client.submit((a, b) => a.tell(b), slow, notes).result()], [
-        1,
-        2,
-      ]);
+      assertEquals(
+        [await slow.tell(notes), await client.submit((a, b) => a.tell(b), slow, notes).result()],
+        [1, 2],
+      );
       const wait = async (slow: Actor<Notes>, notes: Actor<Notes>) => {
         try {
           await Promise.all([slow.hang(), notes.add("waits")]);

@@ -242,11 +242,10 @@ Deno.test("A client without a certificate from the cluster's CA is refused", asy
 Deno.test("Client.links reports each peer, and how it was authenticated", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const [link] = await cluster.client.links();
-  assertEquals([link?.peer, link?.dialled, link?.tls?.protocol], [
-    cluster.scheduler.address,
-    true,
-    "TLSv1.3",
-  ]);
+  assertEquals(
+    [link?.peer, link?.dialled, link?.tls?.protocol],
+    [cluster.scheduler.address, true, "TLSv1.3"],
+  );
   const ofScheduler = await cluster.client.links(cluster.scheduler.address);
   assert(ofScheduler.some((one) => !one.dialled && one.tls !== undefined));
 });

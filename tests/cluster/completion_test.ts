@@ -226,11 +226,10 @@ Deno.test("Client.nthreads, hasWhat and processing report on each worker", async
   assertEquals<unknown>(await client.processing(), { [address]: [] });
   assertEquals<unknown>(await client.nthreads({ workers: ["w0"] }), { [address]: 2 });
   const none = { workers: [] };
-  assertEquals([await client.nthreads(none), await client.hasWhat(none), await client.processing(none)], [
-    {},
-    {},
-    {},
-  ]);
+  assertEquals(
+    [await client.nthreads(none), await client.hasWhat(none), await client.processing(none)],
+    [{}, {}, {}],
+  );
 });
 
 Deno.test("asCompleted.batches yields all Futures that finished since the last batch, including ones added later", async () => {

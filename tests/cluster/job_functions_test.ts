@@ -46,10 +46,10 @@ Deno.test("A job's record", async (t) => {
       [lineOf("loop"), 300, 0],
       [lineOf("bad"), 0, 1],
     ]);
-    assertEquals([failures[0]?.function, (await record("other")).functions[0]?.name], [
-      lineOf("bad"),
-      lineOf("other"),
-    ]);
+    assertEquals(
+      [failures[0]?.function, (await record("other")).functions[0]?.name],
+      [lineOf("bad"), lineOf("other")],
+    );
     const first = client.with({ pure: true }).submit((x: number) => -x, 1);
     const second = client.with({ pure: true }).submit((x: number) => -x, 1);
     assertEquals([first.key, await first.result()], [second.key, -1]);

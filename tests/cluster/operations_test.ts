@@ -57,10 +57,10 @@ Deno.test("Unimplemented operations raise an exception in Python peers", async (
   const { scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);
   for (
-    const [address, table] of [[scheduler.address, SCHEDULER_OPERATIONS], [
-      worker.address,
-      WORKER_OPERATIONS,
-    ]] as const
+    const [address, table] of [
+      [scheduler.address, SCHEDULER_OPERATIONS],
+      [worker.address, WORKER_OPERATIONS],
+    ] as const
   ) {
     using peer = await RawPeer.greet(address);
     for (const row of Object.values<OperationTable[string]>(table)) {

@@ -95,10 +95,11 @@ for (const [why, { tasksPerProcess, inner }] of Object.entries(WAITING)) {
       [inner, inner, inner],
     );
     const results = await client.gather(parents);
-    assertEquals(results.map(({ y, pid, parent }) => [y, pid === parent]), [[1, false], [2, false], [
-      3,
-      false,
-    ]]);
+    assertEquals(results.map(({ y, pid, parent }) => [y, pid === parent]), [
+      [1, false],
+      [2, false],
+      [3, false],
+    ]);
     // One process is left, whichever that is.
     const last = await client.submit(() => Deno.pid).result();
     for (const { parent } of results) if (parent !== last) await untilEnded(parent);

@@ -70,10 +70,12 @@ const KINDS = [
 ];
 
 /** How the data is wrapped, and how a function gets it out again. `$` stands for the value. */
-const CONTAINERS = [["$", "$"], ["({ x: $ })", "$.x"], ["[$]", "$[0]"], [
-  "new Map([[1, $]])",
-  "$.get(1)",
-]] as const;
+const CONTAINERS = [
+  ["$", "$"],
+  ["({ x: $ })", "$.x"],
+  ["[$]", "$[0]"],
+  ["new Map([[1, $]])", "$.get(1)"],
+] as const;
 const RETURNS = ["[p[0], q[0], p.length]", "p", "[p, a === b]"];
 /** Steps after the first. The marked ones only read. */
 const LATER_STEPS = [

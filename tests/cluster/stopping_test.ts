@@ -19,13 +19,10 @@ Deno.test("Client.with({ timeout }) fails a slow task with a timeout error, and 
   }).exception(PATIENCE);
   assertInstanceOf(error, TaskTimeoutError);
   assertInstanceOf(error, TaskError);
-  assertEquals([error.name, error.code, error.key, error.timeout, error.attempt], [
-    "TaskTimeoutError",
-    "TASK_TIMEOUT",
-    "slow",
-    100,
-    2,
-  ]);
+  assertEquals(
+    [error.name, error.code, error.key, error.timeout, error.attempt],
+    ["TaskTimeoutError", "TASK_TIMEOUT", "slow", 100, 2],
+  );
   assertEquals(error.message, `Task "slow" took longer than its time-out of 100 ms`);
   assertMatch(error.stack ?? "", /stopping_test\.ts:\d+/);
   assertEquals(log.lines.filter((line) => /Attempt 1 of at most 2|Attempt: +2/.test(line)).length, 2);

@@ -216,11 +216,11 @@ Deno.test("workerClient: the deeper a task is in a recursion, the higher its pri
   };
   const dump = await cluster.client.with({ key: "depth-0" }).submit(descend, 0).result();
   const { tasks } = (dump as { scheduler: { tasks: Record<string, { priority: number[] }> } }).scheduler;
-  assertEquals([0, 1, 2].map((depth) => tasks[`depth-${depth}`]?.priority), [[0, 1, 0], [0, 1, -64], [
-    0,
-    1,
-    -128,
-  ]]);
+  assertEquals([0, 1, 2].map((depth) => tasks[`depth-${depth}`]?.priority), [
+    [0, 1, 0],
+    [0, 1, -64],
+    [0, 1, -128],
+  ]);
 });
 
 for (const executor of ["threads", "processes"] as const) {

@@ -338,10 +338,11 @@ async function runManifests({ command, cwd, env }: Image): Promise<void> {
 
   await using first = run(scheduler, ...HERE);
   const [, address = ""] = await first.line(/Scheduler at:\s+(tls:\S+)/, { deadline: 120 });
-  places.push(["tls://127.0.0.1:8786", address], ["tls://dask-scheduler:8786", address], [
-    "port=8788",
-    "port=0",
-  ]);
+  places.push(
+    ["tls://127.0.0.1:8786", address],
+    ["tls://dask-scheduler:8786", address],
+    ["port=8788", "port=0"],
+  );
   assertEquals(await probe(scheduler, first), ["ok", "ready", "ok"]);
 
   /** Returns the metric as KEDA reads it, through the service. */

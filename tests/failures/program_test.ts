@@ -168,9 +168,11 @@ Deno.test("worker.ts exits with its worker's code when the worker loses its sche
 
 Deno.test("worker.ts --no-nanny refuses flags that need a nanny", async () => {
   for (const flags of [["--lifetime-restart"], ["--nanny-port", "0"], ["--deno-flags=--allow-ffi"]]) {
-    await using refused = startRole("worker.ts", ["tcp://127.0.0.1:9", "--no-nanny", ...flags], [
-      "--allow-run",
-    ]);
+    await using refused = startRole(
+      "worker.ts",
+      ["tcp://127.0.0.1:9", "--no-nanny", ...flags],
+      ["--allow-run"],
+    );
     assertEquals((await refused.ended).code, 2);
     assertMatch(refused.stderr, /needs a nanny, which needs --allow-run/);
   }
@@ -216,9 +218,11 @@ Deno.test("A signal to a nanny moves its worker's results, even after the worker
       `--allow-write=${folder}`,
     ],
   );
-  await using nanny = startRole("worker.ts", [...flags, "--nthreads", "1", ...certificates.flags("worker")], [
-    "--allow-run",
-  ]);
+  await using nanny = startRole(
+    "worker.ts",
+    [...flags, "--nthreads", "1", ...certificates.flags("worker")],
+    ["--allow-run"],
+  );
   await nanny.line(/Registered to:/);
   await using second = await Scheduler.start({ host: "127.0.0.1", port: 0, security, schedulerFile });
   first.kill("SIGKILL");

@@ -21,16 +21,19 @@ for (const scheme of ["tcp", "tls"] as const) {
     const flooded = Promise.withResolvers<void>();
     await using server = new Server({
       name: "Server",
-      operations: testOperations({
-        count: () => batches,
-        flood: async (_request, comm) => {
-          await handleStream(comm, () => {
-            const start = performance.now();
-            while (performance.now() - start < WORK_MS);
-            if (++batches === 100) flooded.resolve();
-          });
+      operations: testOperations(
+        {
+          count: () => batches,
+          flood: async (_request, comm) => {
+            await handleStream(comm, () => {
+              const start = performance.now();
+              while (performance.now() - start < WORK_MS);
+              if (++batches === 100) flooded.resolve();
+            });
+          },
         },
-      }, { flood: { answer: "stream" } }),
+        { flood: { answer: "stream" } },
+      ),
     });
     const listener = await server.listen(
       `${scheme}://127.0.0.1:0`,

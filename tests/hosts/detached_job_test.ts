@@ -12,8 +12,7 @@ const TASKS = `import { currentTask } from "jsr:@dask/distributed/task";
     return top;
   }`;
 
-const nightly = (go: string) =>
-  `import { Client, workerClient } from "jsr:@dask/distributed";
+const nightly = (go: string) => `import { Client, workerClient } from "jsr:@dask/distributed";
   import * as bag from "jsr:@dask/distributed/bag";
   import { existsSync } from "node:fs";
   import top from "top";
@@ -123,13 +122,10 @@ Deno.test(
     ]);
     assertEquals(output.match(/^load-\S+: loading 2027-01-05 in attempt 1$/gm)?.length, 1);
     const job = JSON.parse(await read("show nightly --json"));
-    assertEquals([job.id, job.state, job.exitCode, job.tasks.failed, job.tasks.pending], [
-      id,
-      "finished",
-      0,
-      0,
-      0,
-    ]);
+    assertEquals(
+      [job.id, job.state, job.exitCode, job.tasks.failed, job.tasks.pending],
+      [id, "finished", 0, 0, 0],
+    );
     const done = Object.fromEntries(
       job.functions.map(({ name, done }: Record<string, unknown>) => [name, done]),
     );

@@ -14,8 +14,7 @@ const LIFETIME = "DASK_DISTRIBUTED__SCHEDULER__JOINED_CERTIFICATE_LIFETIME=24s";
  * laptop reads a large result of the ordinary worker, and calls an actor there. In the end it takes over a
  * scattered value from the others, which retire.
  */
-const shuffle = (shared: string) =>
-  `import { Client } from "jsr:@dask/distributed";
+const shuffle = (shared: string) => `import { Client } from "jsr:@dask/distributed";
   import * as bag from "jsr:@dask/distributed/bag";
   await using client = await Client.connect(undefined, { config: "certs/client.yaml" });
   const [plain, laptop] = ["plain", "laptop"].map((name) => client.with({ workers: [name] }));

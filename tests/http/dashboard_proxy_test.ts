@@ -36,10 +36,10 @@ Deno.test("LocalCluster with a dashboard keeps TLS, and serves the page only wit
     await client.submit(earlier).result();
     const page = await fetch(link);
     assertMatch(await page.text(), /<title>Dask/);
-    assertEquals([page.headers.get("referrer-policy"), page.headers.get("set-cookie")], [
-      "no-referrer",
-      null,
-    ]);
+    assertEquals(
+      [page.headers.get("referrer-policy"), page.headers.get("set-cookie")],
+      ["no-referrer", null],
+    );
     await receives(link, '"names":["earlier"]');
   });
   await t.step("requests without the token get nothing", async () => {
@@ -68,11 +68,10 @@ Deno.test("LocalCluster with a dashboard keeps TLS, and serves the page only wit
 });
 
 Deno.test("A client's dashboard needs no HTTP port, and has the access level of its certificate", async () => {
-  const rules = [{ cn: "scheduler", role: "scheduler" }, {
-    cn: "client",
-    role: "client",
-    access: "observe",
-  }] as const;
+  const rules = [
+    { cn: "scheduler", role: "scheduler" },
+    { cn: "client", role: "client", access: "observe" },
+  ] as const;
   const security = { ...await Security.temporary(), authorization: { rules } };
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
   await using client = await Client.connect(scheduler.address, { security, dashboard: true });
@@ -80,10 +79,13 @@ Deno.test("A client's dashboard needs no HTTP port, and has the access level of 
   assertMatch(link, LINK);
   assertEquals((await get(new URL("dashboard/tasks.json?text=a%3Fb", link)))[0], 200);
   for (
-    const [path, level] of [["error", "submit"], ["output", "submit"], ["input", "submit"], [
-      "log",
-      "administer",
-    ], ["refusals", "administer"]]
+    const [path, level] of [
+      ["error", "submit"],
+      ["output", "submit"],
+      ["input", "submit"],
+      ["log", "administer"],
+      ["refusals", "administer"],
+    ]
   ) {
     const [status, body] = await get(new URL(`dashboard/${path}.json`, link));
     assertEquals(status, 403);

@@ -39,24 +39,27 @@ Deno.test("Client.python runs Python functions, with results from both languages
   const list = client.submit(() => [1, 2, 3]);
   const range = client.python<number[]>("lambda n: list(range(n))")(4);
   const values = client.submit(() => ({ when: new Date(0), all: new Float64Array([1, 2, 6]) }));
-  const results = await client.gather({
-    imported: client.python("math:sqrt")(16),
-    method: client.python("builtins:str.upper")("a"),
-    defined: client.python("import math\ndef area(r):\n    return math.floor(math.pi * r * r)\n")(1),
-    keywords: client.python("lambda text, end: text + end", { end: "!" })("a"),
-    numpy: client.python("numpy:mean")(new Float64Array([1, 2, 6])),
-    array: client.python("lambda: {'a': __import__('numpy').arange(3.), 'b': (None, b'x')}")(),
-    fromTypescript: client.python("builtins:sum")(list),
-    toTypescript: client.submit((xs: number[]) => xs.length, range),
-    nested: client.python("lambda d: d['a'][0] + d['b']")({ a: [range, 1], b: list }),
-    plain: client.python("builtins:repr")(client.submit(() => ({ a: [1, "b"], c: null }))),
-    table: client.python("lambda rows: repr(rows[99])")(
-      client.submit(() => Array.from({ length: 5000 }, (_, i) => ({ i, half: i / 2, tags: [`t${i}`] }))),
-    ),
-    converted: client.python('lambda v: f\'{v["when"]:%Y} {v["all"].sum()}\'')(values),
-    awaited: client.python("async def later(x):\n    return x\n")(5),
-    halfOfPair: client.python("lambda s: (s, [ord(c) for c in s])")("a\ud800x"),
-  }, { timeout: "60s" });
+  const results = await client.gather(
+    {
+      imported: client.python("math:sqrt")(16),
+      method: client.python("builtins:str.upper")("a"),
+      defined: client.python("import math\ndef area(r):\n    return math.floor(math.pi * r * r)\n")(1),
+      keywords: client.python("lambda text, end: text + end", { end: "!" })("a"),
+      numpy: client.python("numpy:mean")(new Float64Array([1, 2, 6])),
+      array: client.python("lambda: {'a': __import__('numpy').arange(3.), 'b': (None, b'x')}")(),
+      fromTypescript: client.python("builtins:sum")(list),
+      toTypescript: client.submit((xs: number[]) => xs.length, range),
+      nested: client.python("lambda d: d['a'][0] + d['b']")({ a: [range, 1], b: list }),
+      plain: client.python("builtins:repr")(client.submit(() => ({ a: [1, "b"], c: null }))),
+      table: client.python("lambda rows: repr(rows[99])")(
+        client.submit(() => Array.from({ length: 5000 }, (_, i) => ({ i, half: i / 2, tags: [`t${i}`] }))),
+      ),
+      converted: client.python('lambda v: f\'{v["when"]:%Y} {v["all"].sum()}\'')(values),
+      awaited: client.python("async def later(x):\n    return x\n")(5),
+      halfOfPair: client.python("lambda s: (s, [ord(c) for c in s])")("a\ud800x"),
+    },
+    { timeout: "60s" },
+  );
   assertEquals(results, {
     imported: 4,
     method: "A",

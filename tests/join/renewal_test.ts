@@ -84,9 +84,11 @@ Deno.test("Membership pauses between renewals if its clock makes each new certif
 Deno.test("Worker ends with an explanation if its certificate expires while its machine is suspended", async () => {
   await using cluster = await TokenCluster.start();
   const { state, platform } = suspendable();
-  const worker = await ReconnectingWorker.start(undefined, { join: await cluster.token(), nthreads: 1 }, {
-    platform,
-  });
+  const worker = await ReconnectingWorker.start(
+    undefined,
+    { join: await cluster.token(), nthreads: 1 },
+    { platform },
+  );
   state.aheadMs = 8 * DAY_MS;
   const error = await assertRejects(() => worker.finished, DistributedError, "valid token");
   assertEquals(error.code, "CERTIFICATE_EXPIRED");

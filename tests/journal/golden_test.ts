@@ -40,10 +40,10 @@ Deno.test("Scheduler keeps the detached job of a golden journal on its worker", 
   state.handle([{ op: "open-journal", id: "", facts }], 0);
   state.validateState();
   const { features, workersByName } = machineOf(state);
-  assertEquals([features.jobs.find("nightly")?.state, workersByName.named("golden")?.programCount], [
-    "running",
-    1,
-  ]);
+  assertEquals(
+    [features.jobs.find("nightly")?.state, workersByName.named("golden")?.programCount],
+    ["running", 1],
+  );
 });
 
 Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors and output", async () => {
@@ -55,17 +55,14 @@ Deno.test("Scheduler has the jobs of a golden journal, with their counts, errors
   );
   state.validateState();
   const [earlier, running] = Array.from(machineOf(state).features.jobs.values(), (job) => job.record());
-  assertEquals([earlier?.name, earlier?.state, earlier?.failures[0]?.error], [
-    "earlier",
-    "failed",
-    "TypeError: no",
-  ]);
-  assertEquals([earlier?.tasks.done, running?.state, running?.tasks.done, running?.tasks.failed], [
-    1,
-    "running",
-    2,
-    1,
-  ]);
+  assertEquals(
+    [earlier?.name, earlier?.state, earlier?.failures[0]?.error],
+    ["earlier", "failed", "TypeError: no"],
+  );
+  assertEquals(
+    [earlier?.tasks.done, running?.state, running?.tasks.done, running?.tasks.failed],
+    [1, "running", 2, 1],
+  );
   const request = SCHEDULER_OPERATIONS.get_job_output.request({
     op: "get_job_output",
     job: "earlier",

@@ -91,10 +91,10 @@ Deno.test("Workers that share one certificate can't get other workers marked as 
     onComm: () => {},
   });
   for (
-    const [contactAddress, why] of [[reader.address, "exists"], [
-      looking.contactAddress,
-      '"CN=looking',
-    ]] as const
+    const [contactAddress, why] of [
+      [reader.address, "exists"],
+      [looking.contactAddress, '"CN=looking'],
+    ] as const
   ) {
     const registering = FakeWorker.start(scheduler.address, security, { name: "x", contactAddress });
     await assertRejects(() => registering, Error, why);

@@ -116,11 +116,11 @@ Deno.test("revoke ends one worker by its name, address or id, and a token with t
   await log.line(new RegExp(`Worker "a" at ${a.worker.address} has the id ${a.id}`));
 
   for (
-    const [{ id, worker }, given, name] of [[a, "a", "a"], [b, b.worker.address, "b"], [
-      c,
-      c.id,
-      "c",
-    ]] as const
+    const [{ id, worker }, given, name] of [
+      [a, "a", "a"],
+      [b, b.worker.address, "b"],
+      [c, c.id, "c"],
+    ] as const
   ) {
     const revoked = await revoke(address, security, "worker", given);
     assertEquals([revoked.id, revoked.workers], [id, [name]]);

@@ -87,10 +87,10 @@ Deno.test("reloadSecurity changes nothing if a file is invalid, and names the fi
   const good = await Deno.readTextFile(files.key);
   const { key: another } = await ca.issue("another");
   for (
-    const [key, reason] of [["", "holds no private key"], [
-      another,
-      "does not belong to the certificate",
-    ]] as const
+    const [key, reason] of [
+      ["", "holds no private key"],
+      [another, "does not belong to the certificate"],
+    ] as const
   ) {
     await Deno.writeTextFile(files.key, key);
     const error = await assertRejects(() => scheduler.reloadSecurity(), SecurityError, reason);

@@ -286,8 +286,8 @@ Deno.test("SlurmCommands gives up on a command that hangs", async () => {
 function program(options: object, body: string, ...flags: string[]) {
   const source = `import { SlurmCluster } from "${import.meta.resolve("../../mod.ts")}";
     await using cluster = await SlurmCluster.start(${
-    JSON.stringify({ cores: 1, walltime: "30m", ...options })
-  });
+      JSON.stringify({ cores: 1, walltime: "30m", ...options })
+    });
     ${body}`;
   return programCommand(source, "-NR", ...flags);
 }

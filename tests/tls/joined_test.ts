@@ -195,9 +195,11 @@ Deno.test("the key of an issuer can sign nothing but its own kind of certificate
     const context = await asWorker(pair);
     assertEquals(typeof await atScheduler(context), "string", name);
     // Deno's TLS already refuses a further CA, but OpenSSL does not.
-    const verdict = trust.admit(context.chain, { now: new Date(), purpose: "client" }, {
-      acceptsTokens: true,
-    });
+    const verdict = trust.admit(
+      context.chain,
+      { now: new Date(), purpose: "client" },
+      { acceptsTokens: true },
+    );
     assertStringIncludes("kind" in verdict ? verdict.reason : "", "may not sign such a certificate", name);
   }
 });
@@ -337,8 +339,8 @@ Deno.test("the expiry metric, on which alerts fire two weeks ahead, leaves out a
     const text = exposition(securityMetrics(metricsWith("worker"), credentials.facts()));
     return Array.from(text.matchAll(/certificate="(\w+)"/g), ([, label]) => label);
   };
-  assertEquals([await labelsOf(pki.security), await labelsOf((await pki.joined()).security)], [
-    ["own", "ca"],
-    ["ca"],
-  ]);
+  assertEquals(
+    [await labelsOf(pki.security), await labelsOf((await pki.joined()).security)],
+    [["own", "ca"], ["ca"]],
+  );
 });

@@ -135,9 +135,12 @@ Deno.test("Security.temporary generates per-role and shared certificates that pa
 });
 
 for (
-  const [version, flags] of [["1.1", ["-tls1_1", "-cipher", "DEFAULT@SECLEVEL=0"]], ["1.2", [
-    "-tls1_2",
-  ]]] as const
+  const [version, flags] of [
+    ["1.1", ["-tls1_1", "-cipher", "DEFAULT@SECLEVEL=0"]],
+    ["1.2", [
+      "-tls1_2",
+    ]],
+  ] as const
 ) {
   Deno.test(`listen and dial refuse OpenSSL with TLS ${version} if a later version is required`, async () => {
     await using folder = new Folder();

@@ -124,13 +124,11 @@ Deno.test("Bytes injected by a man in the middle close the receiver's connection
   await using listener = await TestListener.start(security);
   const sockets = new SocketCount();
   // A record of a length that may be, one of another type, and what is no record at all.
-  const forgeries = [[23, 3, 3, 0, 40, ...new Array<number>(40).fill(7)], [21, 3, 3, 0, 2, 1, 0], [
-    71,
-    69,
-    84,
-    32,
-    47,
-  ]];
+  const forgeries = [
+    [23, 3, 3, 0, 40, ...new Array<number>(40).fill(7)],
+    [21, 3, 3, 0, 2, 1, 0],
+    [71, 69, 84, 32, 47],
+  ];
   for (const forged of forgeries) {
     for (const victim of ["accepted", "dialled"] as const) {
       const { dialled, accepted, outer, inner, close } = await throughMiddle(security, listener);

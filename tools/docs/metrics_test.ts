@@ -10,10 +10,13 @@ dask_y_total 2
 `;
 
 Deno.test("shapesIn reads names, types and labels", () => {
-  assertEquals([...shapesIn(TEXT)], [
-    ["dask_x", { type: "gauge", help: 'Number of "x"', labels: ["state", "name"] }],
-    ["dask_y_total", { type: "counter", help: "y", labels: [] }],
-  ]);
+  assertEquals(
+    [...shapesIn(TEXT)],
+    [
+      ["dask_x", { type: "gauge", help: 'Number of "x"', labels: ["state", "name"] }],
+      ["dask_y_total", { type: "counter", help: "y", labels: [] }],
+    ],
+  );
 });
 
 Deno.test("metricsPage reports missing or different metrics that have no note", () => {

@@ -149,8 +149,8 @@ function scenarioSection(): string {
 
 \`tests/vectors/scheduler-state.json\` has ${SCENARIOS} recordings of Dask's scheduler, with its replies, transitions
 and state after each message. This scheduler reproduces ${
-    SCENARIOS - rows.length
-  } of them exactly. These differ:
+  SCENARIOS - rows.length
+} of them exactly. These differ:
 
 | Recording | Dask | Here | Source in Dask |
 |---|---|---|---|

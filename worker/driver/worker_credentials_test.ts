@@ -18,9 +18,12 @@ Deno.test("WorkerCredentials from files apply the scheduler's policy, also for t
     });
     for (const { context } of [credentials.commOptions, await credentials.ofTasks.options()]) {
       const { revoked, ca, roots } = context?.sharedPolicy() ?? {};
-      assertEquals([revoked, ca, roots, context?.trust.hasRules], [[id], pki.authority.cert, [
-        pki.issuers.worker.cert,
-      ], true]);
+      assertEquals(
+        [revoked, ca, roots, context?.trust.hasRules],
+        [[id], pki.authority.cert, [
+          pki.issuers.worker.cert,
+        ], true],
+      );
     }
   }
 });

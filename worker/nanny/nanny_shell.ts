@@ -352,13 +352,16 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       busy,
       ({ nanny }) => nanny.#resources.commOptions,
       (group, { nanny: first }) =>
-        moveResults({
-          workers: group.map(({ worker }) => worker),
-          ends: [],
-          ask: (operation, request, signal) => first.#ask(operation, request, signal),
-          clock: first.#platform.clock,
-          logger,
-        }, { timeout: RETIRE_TIMEOUT_MS }),
+        moveResults(
+          {
+            workers: group.map(({ worker }) => worker),
+            ends: [],
+            ask: (operation, request, signal) => first.#ask(operation, request, signal),
+            clock: first.#platform.clock,
+            logger,
+          },
+          { timeout: RETIRE_TIMEOUT_MS },
+        ),
     );
     for (const nanny of nannies) nanny.#send({ op: "close" });
     await Promise.all(nannies.map((nanny) => nanny.finished));

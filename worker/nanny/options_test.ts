@@ -80,9 +80,16 @@ Deno.test("fromWorker parses messages of a worker's process, and drops invalid o
   ];
   assertEquals(messages.map(fromWorker), messages as unknown as ReturnType<typeof fromWorker>[]);
   for (
-    const odd of [null, "up", {}, { ...up, name: 1 }, { op: "registered", address: 1 }, { op: "alive" }, {
-      op: "failed",
-    }, { op: "x" }]
+    const odd of [
+      null,
+      "up",
+      {},
+      { ...up, name: 1 },
+      { op: "registered", address: 1 },
+      { op: "alive" },
+      { op: "failed" },
+      { op: "x" },
+    ]
   ) {
     assertEquals(fromWorker(odd), undefined);
   }

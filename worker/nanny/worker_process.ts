@@ -74,20 +74,20 @@ async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDispos
         ...options,
         config,
       });
-    const starting = ReconnectingWorker.start(scheduler, {
-      ...options,
-      ...deathTimeout !== undefined && { deathTimeout },
-      config,
-      signal: end.signal,
-    }, {
-      nanny,
-      relayedNanny: task.relayedNanny,
-      wasRelayed: task.wasRelayed,
-      replaceProcess: () => send({ op: "restart" }),
-      onRegistered: (address) => send({ op: "registered", address }),
-      onTrust: (trust) => send({ op: "trust", trust: trustToJson(trust) }),
-      rejoinTimeout: options.deathTimeout,
-    }, { joined, trust: trust && trustFromJson(trust) });
+    const starting = ReconnectingWorker.start(
+      scheduler,
+      { ...options, ...deathTimeout !== undefined && { deathTimeout }, config, signal: end.signal },
+      {
+        nanny,
+        relayedNanny: task.relayedNanny,
+        wasRelayed: task.wasRelayed,
+        replaceProcess: () => send({ op: "restart" }),
+        onRegistered: (address) => send({ op: "registered", address }),
+        onTrust: (trust) => send({ op: "trust", trust: trustToJson(trust) }),
+        rejoinTimeout: options.deathTimeout,
+      },
+      { joined, trust: trust && trustFromJson(trust) },
+    );
     void handleCommands(parent, starting, end, task.followsSignalled, joined);
     worker = await starting;
   } catch (error) {

@@ -160,9 +160,11 @@ export class DaskCommands {
       }
       default:
         if (isKnown(op)) commands.push(message);
-        else {logger.warning(
+        else {
+          logger.warning(
             `Ignoring "${String(op)}" from Dask's scheduler: this worker does not support it`,
-          );}
+          );
+        }
     }
   }
 }

@@ -16,11 +16,11 @@ import {
 import { PrefetchDepth } from "./prefetch_depth.ts";
 
 Deno.test("A failure reports the task's run time, if it had started", () => {
-  const times = [[null, null, []], [1, 3, [{ action: "compute", start: 1, stop: 3 }]], [
-    1,
-    null,
-    [],
-  ]] as const;
+  const times = [
+    [null, null, []],
+    [1, 3, [{ action: "compute", start: 1, stop: 3 }]],
+    [1, null, []],
+  ] as const;
   for (const [start, stop, startstops] of times) {
     const state = make();
     feed(state, compute("x"));
@@ -101,10 +101,10 @@ Deno.test("A task whose input is being computed locally waits for it, then start
   const state = make();
   feed(state, compute("x"));
   assertEquals(feed(state, compute("y", { x: [HERE] })), []);
-  assertInstructions(feed(state, succeeded("x")), [{ op: "task-finished", key: "x" }, {
-    op: "execute",
-    key: "y",
-  }]);
+  assertInstructions(feed(state, succeeded("x")), [
+    { op: "task-finished", key: "x" },
+    { op: "execute", key: "y" },
+  ]);
 });
 
 Deno.test("A task that was sent ahead of its input is dropped with that input, and nothing is fetched", () => {

@@ -90,10 +90,10 @@ Deno.test("WorkerState hands out as many tasks as it has slots, by priority", ()
   const state = make({ nthreads: 2 });
   feed(state, simple("pause"));
   for (let i = 6; i > 0; i--) feed(state, compute(`x${i}`, {}, { priority: [i] }));
-  assertInstructions(feed(state, simple("unpause")), [{ op: "execute", key: "x1" }, {
-    op: "execute",
-    key: "x2",
-  }]);
+  assertInstructions(feed(state, simple("unpause")), [
+    { op: "execute", key: "x1" },
+    { op: "execute", key: "x2" },
+  ]);
   // Threads prefetch 20 ms of work: two of these per thread.
   assertInstructions(feed(state, succeeded("x1", { start: 1, stop: 1.0096 })), [
     { op: "task-finished", key: "x1" },
@@ -196,10 +196,10 @@ Deno.test("WorkerState withdraws unstarted tasks on pause, and restarts them on 
   assertInstructions(feed(state, succeeded("short", { start: 1, stop: 1.001 })), [{ op: "task-finished" }]);
   assertEquals(feed(state, withdrawn("x")), []);
   assertEquals(state.stateOf("x" as Key), "ready");
-  assertInstructions(feed(state, simple("unpause")), [{ op: "execute", key: "x" }, {
-    op: "execute",
-    key: "y",
-  }]);
+  assertInstructions(feed(state, simple("unpause")), [
+    { op: "execute", key: "x" },
+    { op: "execute", key: "y" },
+  ]);
 });
 
 Deno.test("WorkerState drops results that are no longer needed when they arrive", () => {
@@ -297,11 +297,10 @@ Deno.test("WorkerState immediately reports a permanently unreachable peer, with 
   });
   const report = instructions.find(({ op }) => op === "fetch-failed");
   assert(report?.op === "fetch-failed");
-  assertEquals([report.worker, report.keys.toSorted(), report.reason], [
-    PEER,
-    ["w", "x"] as Key[],
-    "nobody is there",
-  ]);
+  assertEquals(
+    [report.worker, report.keys.toSorted(), report.reason],
+    [PEER, ["w", "x"] as Key[], "nobody is there"],
+  );
   assertEquals(state.snapshot().missing.toSorted(), ["w", "x"] as Key[]);
 });
 

@@ -12,10 +12,11 @@ const SAMPLE_BYTES = 128 * 1024;
 /** How much larger than a compressed file its text usually is. */
 const COMPRESSION_RATIO = 8;
 
-const BYTE_ORDER_MARKS = [["\xef\xbb\xbf", "utf-8"], ["\xff\xfe", "utf-16le"], [
-  "\xfe\xff",
-  "utf-16be",
-]] as const;
+const BYTE_ORDER_MARKS = [
+  ["\xef\xbb\xbf", "utf-8"],
+  ["\xff\xfe", "utf-16le"],
+  ["\xfe\xff", "utf-16be"],
+] as const;
 /** The first bytes of files that get mistaken for text. */
 const NOT_TEXT = [
   ["PK\x03\x04", "a ZIP archive or an Excel workbook. Unpack it, or save it as CSV"],

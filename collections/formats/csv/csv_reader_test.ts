@@ -193,10 +193,10 @@ Deno.test("readCsv spells the columns of all files as the first file does", asyn
   using folder = new Folder();
   folder.file("1.csv", "city,amount\nOslo,1\n");
   folder.file("2.csv", "Amount;City\n2;Bern\n");
-  assertEquals(await readRows("csv", folder.path), [{ city: "Oslo", amount: "1" }, {
-    city: "Bern",
-    amount: "2",
-  }]);
+  assertEquals(await readRows("csv", folder.path), [
+    { city: "Oslo", amount: "1" },
+    { city: "Bern", amount: "2" },
+  ]);
 });
 
 Deno.test("readCsv refuses a file that lacks a column of the first, as after split(1)", async () => {

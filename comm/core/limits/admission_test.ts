@@ -3,11 +3,10 @@ import { Admission, hostGroup } from "./admission.ts";
 
 Deno.test("Admission limits concurrent handshakes, in total and per host", () => {
   const admission = new Admission({ handshakes: 3, handshakesPerHost: 2 });
-  assertEquals([admission.admit("a", 0), admission.admit("a", 0), admission.admit("a", 0)], [
-    true,
-    true,
-    false,
-  ]);
+  assertEquals(
+    [admission.admit("a", 0), admission.admit("a", 0), admission.admit("a", 0)],
+    [true, true, false],
+  );
   assertEquals([admission.admit("b", 0), admission.admit("b", 0)], [true, false]);
   admission.settled("a");
   assertEquals([admission.admit("b", 0), admission.admit("a", 0)], [true, false]);

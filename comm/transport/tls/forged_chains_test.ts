@@ -235,10 +235,13 @@ Deno.test("nodeTls.dial refuses a valid chain with a malformed extra certificate
     })
   ) {
     for (
-      const shown of [[...chain, one], [leaf, one, ...chain.slice(1)], [concat(leaf, NULL), one], [one], [
-        one,
-        ...chain,
-      ]]
+      const shown of [
+        [...chain, one],
+        [leaf, one, ...chain.slice(1)],
+        [concat(leaf, NULL), one],
+        [one],
+        [one, ...chain],
+      ]
     ) {
       for (const key of [keys, undefined]) {
         const message = await refusal(shown, key) ?? "taken";

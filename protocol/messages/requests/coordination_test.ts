@@ -9,10 +9,13 @@ Deno.test("Futures in variables and queues have canonical keys, also those of Da
   const future = (value: unknown) => ({ type: "Future", value, state: "memory" });
   const [sent, taken] = [future(["x", 1]), future(canonicalKey(["x", 1]))] as never[];
   const data = { type: "msgpack", value: ["x", 1] } as const;
-  assertEquals([variable.reply(sent), queue.reply(sent), queue.reply([sent, data])], [taken, taken, [
-    taken,
-    data,
-  ]]);
+  assertEquals(
+    [variable.reply(sent), queue.reply(sent), queue.reply([sent, data])],
+    [taken, taken, [
+      taken,
+      data,
+    ]],
+  );
   assertThrows(() => variable.reply(future(null)), MessageError, "the reply must be data or a Future");
 });
 

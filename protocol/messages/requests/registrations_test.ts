@@ -24,10 +24,10 @@ Deno.test("register-worker distinguishes numeric names from strings, as Python d
     metrics: { bandwidth: { total: 1, workers: {}, types: {} } },
   };
   const read = (name: unknown) => S["register-worker"].request({ ...message, memory_limit: null, name });
-  assertEquals([7, "7"].map(read).map(({ name, isNumbered }) => [name, isNumbered]), [["7", true], [
-    "7",
-    undefined,
-  ]]);
+  assertEquals([7, "7"].map(read).map(({ name, isNumbered }) => [name, isNumbered]), [
+    ["7", true],
+    ["7", undefined],
+  ]);
 });
 
 Deno.test("A client can't register under a name that the scheduler reserves for holding tasks", () => {

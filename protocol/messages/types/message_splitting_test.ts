@@ -127,11 +127,10 @@ Deno.test("clientStreamParts splits graphs with more than PART_SIZE tasks and fu
     const bodies = names(functions, "f").map((name) => [name, ARGS]);
     return clientStreamParts(graph([{ function: "f0", tasks: rows }], bodies));
   };
-  assertEquals([cut(PART_SIZE - 1, 1), cut(0, PART_SIZE), cut(PART_SIZE, 0)], [
-    undefined,
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [cut(PART_SIZE - 1, 1), cut(0, PART_SIZE), cut(PART_SIZE, 0)],
+    [undefined, undefined, undefined],
+  );
   assertEquals([all(cut(PART_SIZE, 1)).length, all(cut(1, PART_SIZE)).length], [2, 2]);
   const bodies = all(cut(0, 2 * PART_SIZE + 1)).map(({ functions }) => (functions as unknown[]).length);
   assertEquals(bodies, [PART_SIZE, PART_SIZE, 1]);

@@ -38,20 +38,24 @@ const KINDS: readonly (readonly [kind: Validator, valid: readonly unknown[], wro
   [PLACE, ["tls://h:1", long(1000)], ["", long(1001), null]],
   [PLACES, [["w"], places(10_000)], [[], ["w", 1], [""], "w", places(10_001)]],
   [ANY_PLACES, [[], ["w"], places(10_000)], [["w", 1], [""], "w", places(10_001)]],
-  [OWN_ANNOTATIONS, [{}, { a: [1, null, { b: true }], c: "x" }, { a: long(9992) }, nested(20)], [
-    null,
-    [],
-    new Map(),
-    ...["priority", "workers", "allow_other_workers", "retries", "resources", "timeout"].map((name) => ({
-      [name]: 1,
-    })),
-    { a: NaN },
-    { a: [1, undefined] },
-    { a: new Date(0) },
-    { a: "\ud800" },
-    { a: long(9993) },
-    nested(21),
-  ]],
+  [
+    OWN_ANNOTATIONS,
+    [{}, { a: [1, null, { b: true }], c: "x" }, { a: long(9992) }, nested(20)],
+    [
+      null,
+      [],
+      new Map(),
+      ...["priority", "workers", "allow_other_workers", "retries", "resources", "timeout"].map((name) => ({
+        [name]: 1,
+      })),
+      { a: NaN },
+      { a: [1, undefined] },
+      { a: new Date(0) },
+      { a: "\ud800" },
+      { a: long(9993) },
+      nested(21),
+    ],
+  ],
   [WORKER_COUNT, [0, 2 ** 32], [-1, 1.5, "1", 2 ** 32 + 1]],
 ];
 

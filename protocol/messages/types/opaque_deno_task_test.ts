@@ -12,11 +12,10 @@ Deno.test("unpackTask reads what packTask wrote, with keys of Python and argumen
     const args = serializeArguments(value);
     const references = [["a" as Key, 1], [TUPLE, 0, "rows", 2]] as const;
     const task = unpackTask(packTask({ body, args, references }));
-    assertEquals({ ...task, args: null }, {
-      body,
-      references: references.map((one) => [...one]),
-      args: null,
-    });
+    assertEquals(
+      { ...task, args: null },
+      { body, references: references.map((one) => [...one]), args: null },
+    );
     assertEquals(deserializeArguments(task.args), value);
   }
 });
@@ -30,10 +29,14 @@ Deno.test("unpackTask reads what Python wrote, and reports Python's error if pac
 
 Deno.test("unpackTask rejects bytes that are not a task", () => {
   const task = { body: Uint8Array.of(1), arguments: Uint8Array.of(0x90), references: [] };
-  const odd = [null, [], {}, { ...task, body: "b" }, { ...task, arguments: [1, 2] }, {
-    ...task,
-    references: null,
-  }];
+  const odd = [
+    null,
+    [],
+    {},
+    { ...task, body: "b" },
+    { ...task, arguments: [1, 2] },
+    { ...task, references: null },
+  ];
   for (const packed of [...odd, { ...task, references: [[{}, 0]] }]) {
     assertThrows(() => unpackTask(encodeMsgpack(packed)), MessageError, "Cannot read a task");
   }

@@ -32,9 +32,10 @@ Deno.test("parseClientStreamMessage reads graphs of Python clients", () => {
     ],
     [{ internal_priority: { x: 3 } }, { order: { x: 3 } }],
     [{ internal_priority: { x: 3, y: [1] } }, {}],
-    [{ internal_priority: { x: -(2 ** 31) + 1, y: 2 ** 31 - 1 } }, {
-      order: { x: 1 - 2 ** 31, y: 2 ** 31 - 1 },
-    }],
+    [
+      { internal_priority: { x: -(2 ** 31) + 1, y: 2 ** 31 - 1 } },
+      { order: { x: 1 - 2 ** 31, y: 2 ** 31 - 1 } },
+    ],
     ...[NaN, Infinity, 0.5, 2 ** 31, -(2 ** 31)].map((y) =>
       [{ internal_priority: { x: 3, y } }, {}] as const
     ),
@@ -43,9 +44,10 @@ Deno.test("parseClientStreamMessage reads graphs of Python clients", () => {
     [{ fifo_timeout: 2 }, { fifoTimeout: 2 }],
     [{ actors: true }, { actors: true }],
     [{ actors: ["x"] }, { actors: ["x"] }],
-    [{ annotations: new Pickled({ "pickled-obj": Uint8Array.of(2) }, []) }, {
-      annotations: Uint8Array.of(2),
-    }],
+    [
+      { annotations: new Pickled({ "pickled-obj": Uint8Array.of(2) }, []) },
+      { annotations: Uint8Array.of(2) },
+    ],
     [{ annotations: new Pickled({ "pickled-obj": 2 }, []) }, {}],
     [{ span_metadata: new Pickled({ "pickled-obj": Uint8Array.of(3) }, []) }, { metadata: Uint8Array.of(3) }],
   ];

@@ -29,11 +29,16 @@ Deno.test("parseRunSpec gives references to tuples their canonical keys", () => 
 
 Deno.test("parseRunSpec rejects values that are neither a Deno task nor a pickle", () => {
   const args = new Uint8Array();
-  const specs = [null, "f", {}, ["f", args], ["f", args, [], 1], [1, args, []], ["f", [], []], [
+  const specs = [
+    null,
     "f",
-    args,
-    "x",
-  ]];
+    {},
+    ["f", args],
+    ["f", args, [], 1],
+    [1, args, []],
+    ["f", [], []],
+    ["f", args, "x"],
+  ];
   for (const odd of specs) assertThrows(() => parseRunSpec(odd), MessageError, "nor a pickle");
 });
 
@@ -41,10 +46,15 @@ Deno.test("referencesFromWire accepts lists of keys, each with a path of names a
   for (const list of [[], [["x", 0]], [["x", 1, "rows", 0], ["y", 2]]]) {
     assertEquals(referencesFromWire(list) as unknown, list);
   }
-  const odd = [null, ["x"], [["x"]], [[null, 0]], [["k".repeat(10_001), 0]], [["x", 0, null]], [["x", 0], [
-    "y",
-    {},
-  ]]];
+  const odd = [
+    null,
+    ["x"],
+    [["x"]],
+    [[null, 0]],
+    [["k".repeat(10_001), 0]],
+    [["x", 0, null]],
+    [["x", 0], ["y", {}]],
+  ];
   for (const list of odd) assertEquals(referencesFromWire(list), undefined);
   assertEquals(referencesFromWire([["x", 0, "\u0001[1]"]]), undefined);
 });

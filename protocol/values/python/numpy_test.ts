@@ -43,11 +43,10 @@ function subHeader(name: string, byteLength: number): Record<string, unknown> {
 Deno.test("ndarrayHeader says what numpy needs to know, and names the class that has no dtype of its own", () => {
   for (const [name, dtype, itemBytes] of DTYPES) {
     const header = ndarrayHeader(name, 3 * itemBytes);
-    assertEquals([header?.["type"], header?.["serializer"], header?.["num-sub-frames"]], [
-      "numpy.ndarray",
-      "dask",
-      1,
-    ]);
+    assertEquals(
+      [header?.["type"], header?.["serializer"], header?.["num-sub-frames"]],
+      ["numpy.ndarray", "dask", 1],
+    );
     const expected = { dtype: [0, dtype], shape: [3], strides: [itemBytes], writeable: [true] };
     const named = name === "Uint8ClampedArray" ? { ...expected, javascript: name } : expected;
     assertEquals(subHeader(name, 3 * itemBytes), named);

@@ -556,10 +556,10 @@ Deno.test("A client with the name of a variable's pseudo-client is not waited fo
   fixture.ask("variable_set", { name, key: "x" });
   fixture.ask("variable_get", { name, client: reader });
   fixture.send(ALICE, { op: "variable_delete", name });
-  fixture.handle({ op: "client-disconnected", client: reader }, {
-    op: "client-disconnected",
-    client: namesake,
-  });
+  fixture.handle(
+    { op: "client-disconnected", client: reader },
+    { op: "client-disconnected", client: namesake },
+  );
   fixture.pass(2);
   assertEquals(fixture.machine.features.disconnectedClients.size, 0);
 });

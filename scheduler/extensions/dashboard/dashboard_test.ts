@@ -62,10 +62,10 @@ Deno.test("Dashboard records the runs since the last snapshot, from the first sn
   const { finished, failed, seconds, runs } = picture(fixture).moment;
   assertEquals([finished, failed, seconds], [1, 1, 1]);
   assertEquals(runs.name.map((i) => runs.names[i]), ["load", "!load"]);
-  assertEquals([runs.start, runs.length, runs.lanes], [[-2000, -3000], [1000, 2000], [
-    `${A} · 1`,
-    `${B} · 1`,
-  ]]);
+  assertEquals(
+    [runs.start, runs.length, runs.lanes],
+    [[-2000, -3000], [1000, 2000], [`${A} · 1`, `${B} · 1`]],
+  );
   assertEquals(picture(fixture).moment.runs.count, []);
   fixture.now += 100;
   fixture.compute("later");
@@ -237,10 +237,10 @@ Deno.test("Dashboard keeps the last job with its failed runs, until another star
   const { jobs, functions, slowest } = picture(fixture).present;
   assertEquals([jobs.map(({ state }) => state), functions.job], [["failed"], [jobs[0]?.id]]);
   assertEquals([functions.done, functions.failed, functions.cancelled], [[1], [1], [1]]);
-  assertEquals(slowest.map(({ text, hasFailed }) => [text, hasFailed]), [["load-2", true], [
-    "load-1",
-    false,
-  ]]);
+  assertEquals(slowest.map(({ text, hasFailed }) => [text, hasFailed]), [
+    ["load-2", true],
+    ["load-1", false],
+  ]);
   fixture.now += 1;
   fixture.handle({ op: "client-messages", client: BOB, messages: [updateGraph([["sum-1"]])] });
   assertEquals(picture(fixture).present.jobs.map(({ state }) => state), ["running"]);
@@ -251,25 +251,22 @@ Deno.test("Dashboard finds tasks, and has a page for each", () => {
   submit(fixture, ["load-1"], ["load-2"], ["sum-1", ["load-1", "load-2"]]);
   end(fixture, "load-1");
   const find = (given: Partial<TaskSearch>) => search(fixture, given).tasks.map(({ key }) => key).join(" ");
-  assertEquals([find({ text: "SUM" }), find({ offset: 1, limit: 1 }), find({ job: "none" })], [
-    "sum-1",
-    "load-2",
-    "",
-  ]);
+  assertEquals(
+    [find({ text: "SUM" }), find({ offset: 1, limit: 1 }), find({ job: "none" })],
+    ["sum-1", "load-2", ""],
+  );
   assertEquals([find({ neededBy: "sum-1" }), find({ needs: "load-1" })], ["load-1 load-2", "sum-1"]);
-  assertEquals([find({}), find({ text: "load" }), find({ state: "waiting" })], [
-    "load-1 load-2 sum-1",
-    "load-1 load-2",
-    "sum-1",
-  ]);
+  assertEquals(
+    [find({}), find({ text: "load" }), find({ state: "waiting" })],
+    ["load-1 load-2 sum-1", "load-1 load-2", "sum-1"],
+  );
   assertEquals([find({ worker: A }), find({ worker: B })], ["load-2 load-1", ""]);
   const page = fixture.askItself({ op: "task_page", key: "sum-1" as Key }) as TaskPage;
   assertEquals(page.explanation.reason, "it needs 1 result that is not there yet");
-  assertEquals([page.dependencies.count, page.dependencies.first[0], page.dependents.count], [
-    2,
-    ["load-1", "load-1", "done"],
-    0,
-  ]);
+  assertEquals(
+    [page.dependencies.count, page.dependencies.first[0], page.dependents.count],
+    [2, ["load-1", "load-1", "done"], 0],
+  );
   const error = () => fixture.askItself({ op: "task_error", key: "load-2" as Key }) as RemoteErrorInfo | null;
   assertEquals(error(), null);
   end(fixture, "load-2", 1, true);
@@ -297,12 +294,10 @@ Deno.test("Dashboard shows a failure before and after its task is forgotten, and
       });
     assertEquals([rows("administer"), rows("observe")], [[[key, A, "Error"]], [[key, A, ""]]]);
     const { explanation, hasFailed, run, jobs } = fixture.askItself({ op: "task_page", key }) as TaskPage;
-    assertEquals([explanation.state, hasFailed, run, jobs.length], [
-      state,
-      true,
-      { worker: A, seconds: 6 },
-      1,
-    ]);
+    assertEquals(
+      [explanation.state, hasFailed, run, jobs.length],
+      [state, true, { worker: A, seconds: 6 }, 1],
+    );
     fixture.handle({
       op: "client-messages",
       client: ALICE,
@@ -321,11 +316,10 @@ Deno.test("Dashboard lists the workers that left, and keeps a death among many o
     fixture.handle({ op: "remove-worker", worker, expected: true, stimulusId: "s" });
   }
   const { departed } = picture(fixture).present;
-  assertEquals([departed.length, departed[0]?.address, departed[0]?.reason], [
-    20,
-    "tls://10.0.0.9:30",
-    "it was closed",
-  ]);
+  assertEquals(
+    [departed.length, departed[0]?.address, departed[0]?.reason],
+    [20, "tls://10.0.0.9:30", "it was closed"],
+  );
   assertEquals(departed.filter(({ hasDied }) => hasDied).map(({ address }) => address), [A]);
 });
 

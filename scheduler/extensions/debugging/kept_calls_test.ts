@@ -73,12 +73,10 @@ Deno.test("KeptCalls keeps a copy beyond the task and a restart, until its time 
   f.exit();
   assertEquals(f.task("x-input")?.stateName, "memory"); // until it is copied
   f.copied(number);
-  assertEquals([f.task("x"), f.task("x-input"), f.input("x"), f.stored], [
-    undefined,
-    undefined,
-    "bad row",
-    1,
-  ]);
+  assertEquals(
+    [f.task("x"), f.task("x-input"), f.input("x"), f.stored],
+    [undefined, undefined, "bad row", 1],
+  );
   f.restart();
   const { keptUntil } = f.request({ op: "get_job", job: f.job }) as JobRecord;
   f.pass((keptUntil ?? 0) - f.now - 1);

@@ -59,11 +59,10 @@ Deno.test("SchedulerState drops what a lost client wanted, and its functions", (
   fixture.state.removeClient(ALICE, fixture.now++);
   const sent = fixture.flush();
   assertEquals([freed(sent, A), sent.at(-1)], [["x", "y"], `${A} free-functions f`]);
-  assertEquals([fixture.state.tasks.size, fixture.state.functions.bodies.size, fixture.state.clients.size], [
-    0,
-    0,
-    1,
-  ]);
+  assertEquals(
+    [fixture.state.tasks.size, fixture.state.functions.bodies.size, fixture.state.clients.size],
+    [0, 0, 1],
+  );
 });
 
 Deno.test("FunctionBodies labels the tasks that a journal has restored before their functions", () => {

@@ -65,10 +65,10 @@ Deno.test("explain reports why each worker can't run a task", () => {
   const graph = updateGraph([["x"]], { workers: [B], resources: { GPU: 1 } });
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
   const lacks = 'lacks resources: it has {}, but the task needs {"GPU":1}';
-  assertEquals({ ...explained(fixture, "x").workers }, {
-    [A]: `is excluded by the task's worker restrictions; ${lacks}`,
-    [B]: lacks,
-  });
+  assertEquals(
+    { ...explained(fixture, "x").workers },
+    { [A]: `is excluded by the task's worker restrictions; ${lacks}`, [B]: lacks },
+  );
 });
 
 Deno.test("explain handles finished and unknown tasks", () => {

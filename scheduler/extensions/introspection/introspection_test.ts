@@ -66,10 +66,10 @@ Deno.test("adaptive_target and workers_to_close report how many workers are need
   const rows = Array.from({ length: 40 }, (_, i) => [`x-${i}`] as const);
   fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(rows)] });
   // Forty tasks with the default duration of 0.5 s.
-  assertEquals([
-    fixture.answer("adaptive_target"),
-    fixture.answer("adaptive_target", { target_duration: "1s" }),
-  ], [4, 20]);
+  assertEquals(
+    [fixture.answer("adaptive_target"), fixture.answer("adaptive_target", { target_duration: "1s" })],
+    [4, 20],
+  );
 });
 
 Deno.test("adaptive_target counts later steps of chains as work, but wants no more threads than chains", () => {

@@ -78,10 +78,10 @@ Deno.test("JobOutputs lets a request wait until there is a line, its time has pa
   assertEquals([first()?.lines[0]?.text, first()?.next], ["one", 1]);
   const [short, long] = [fixture.request({ from: 1, timeout: 1 }), fixture.request({ from: 1, timeout: 10 })];
   fixture.pass(2);
-  assertEquals([short(), long()], [
-    { lines: [], dropped: 0, next: 1, hasMore: false, isLast: false },
-    undefined,
-  ]);
+  assertEquals(
+    [short(), long()],
+    [{ lines: [], dropped: 0, next: 1, hasMore: false, isLast: false }, undefined],
+  );
   fixture.send({ op: "close-client" });
   assertEquals(long()?.isLast, true);
 });

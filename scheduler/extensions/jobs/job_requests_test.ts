@@ -71,9 +71,10 @@ Deno.test("cancel_job stops work that has outlived its program, and keeps shared
   fixture.leave(client);
   assertEquals(fixture.status("etl"), ["running", { pending: 2, done: 1 }]);
   cancel(fixture, "etl");
-  assertEquals([fixture.status("etl"), known(fixture)], [["cancelled", { done: 1, cancelled: 2 }], [
-    "ready-1",
-  ]]);
+  assertEquals(
+    [fixture.status("etl"), known(fixture)],
+    [["cancelled", { done: 1, cancelled: 2 }], ["ready-1"]],
+  );
   const reader = fixture.connect("reader");
   fixture.send(reader, { op: "client-desires-keys", keys: ["later-1"] });
   assertEquals(cancellations(fixture, reader), ["later-1: its job was cancelled by ada"]);

@@ -62,12 +62,10 @@ export class Line {
       axes: [{ show: false }, { show: false }],
       cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
       scales: { y: { range: (_, __, most) => [0, Math.max(most, 1e-9) * 1.05] } },
-      series: [{}, {
-        stroke: () => themed("strong"),
-        width: 1.5,
-        fill: () => themed("tint"),
-        points: { show: false },
-      }],
+      series: [
+        {},
+        { stroke: () => themed("strong"), width: 1.5, fill: () => themed("tint"), points: { show: false } },
+      ],
       hooks: {
         setCursor: [({ cursor: { idx } }) => {
           const [time, value] = [this.#times[idx ?? -1], this.#values[idx ?? -1]];

@@ -80,12 +80,16 @@ function certificateTable({ certificate, ca, issuers, peers }, links) {
       expiry,
     ];
   };
-  return table("List of certificates", ["Certificate", "Role", "Connections", "Days left", "Expires"], [
-    row(certificate, "this scheduler"),
-    ...ca.map((facts) => row(facts, "trusted authority")),
-    ...issuers ? [row(issuers.worker, "issuer of workers"), row(issuers.token, "issuer of tokens")] : [],
-    ...peers.map((facts) => row(facts, "peer")),
-  ]);
+  return table(
+    "List of certificates",
+    ["Certificate", "Role", "Connections", "Days left", "Expires"],
+    [
+      row(certificate, "this scheduler"),
+      ...ca.map((facts) => row(facts, "trusted authority")),
+      ...issuers ? [row(issuers.worker, "issuer of workers"), row(issuers.token, "issuer of tokens")] : [],
+      ...peers.map((facts) => row(facts, "peer")),
+    ],
+  );
 }
 
 /**

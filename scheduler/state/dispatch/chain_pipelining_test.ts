@@ -43,11 +43,10 @@ function chain(): SchedulerFixture {
 Deno.test("A worker gets the next tasks of a chain before their input is ready", () => {
   const fixture = chain();
   assertEquals(fixture.finish("a"), [`${A} compute-task d`, `${ALICE} key-in-memory a`]);
-  assertEquals([fixture.stateOf("b"), fixture.stateOf("c"), ahead(fixture)], [
-    "processing",
-    "waiting",
-    "c d",
-  ]);
+  assertEquals(
+    [fixture.stateOf("b"), fixture.stateOf("c"), ahead(fixture)],
+    ["processing", "waiting", "c d"],
+  );
   for (const key of ["b", "c", "d"]) assertEquals(fixture.finish(key), [`${ALICE} key-in-memory ${key}`]);
   assertEquals(ahead(fixture), "");
 });

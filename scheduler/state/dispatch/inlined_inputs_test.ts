@@ -112,10 +112,11 @@ Deno.test("A task continues when the holder of its inlined inputs dies, and its 
   fixture.state.removeWorker(A, { now: fixture.now });
   const [order] = fixture.state.takeOutbox().toWorker.get(B) ?? [];
   assert(order?.op === "keep-results");
-  assertEquals(order.results.map(([key, frame]) => [key, decodeMsgpack(frame)]), [["x", 1], ["y", "two"], [
-    "z",
-    [3],
-  ]]);
+  assertEquals(order.results.map(([key, frame]) => [key, decodeMsgpack(frame)]), [
+    ["x", 1],
+    ["y", "two"],
+    ["z", [3]],
+  ]);
   assertEquals(["all", "x", "other"].map((key) => fixture.stateOf(key)), [
     "processing",
     "memory",

@@ -75,12 +75,12 @@ Deno.test("SchedulerState obeys the annotations of Python tasks", () => {
     priority: "high",
     retries: null,
   };
-  fixture.submit(graph([["a", [], annotations], ["b", [], others], ["c", [], { workers: [] }], ["d"]], [
-    "a",
-    "b",
-    "c",
-    "d",
-  ]));
+  fixture.submit(
+    graph(
+      [["a", [], annotations], ["b", [], others], ["c", [], { workers: [] }], ["d"]],
+      ["a", "b", "c", "d"],
+    ),
+  );
   const seen = ["a", "b", "c", "d"].map((key) => {
     const { priority, retries, restrictions, looseRestrictions, resources } = fixture.task(key);
     return [priority[0], retries, restrictions, looseRestrictions, resources];
@@ -145,13 +145,16 @@ Deno.test("SchedulerState reports tasks that wait for large or invalid amounts o
   const annotations = { resources: { MEMORY: 2n ** 60n, ODD: odd }, workers: [odd, "w"] };
   fixture.submit(graph([["a", [], annotations]], ["a"]));
   for (let i = 0; i < 3; i++) fixture.state.tick(fixture.now += 10);
-  assertEquals([fixture.task("a").resources, fixture.task("a").restrictions], [{
-    MEMORY: 2 ** 60,
-    ODD: Infinity,
-  }, [
-    "an object",
-    "w",
-  ]]);
+  assertEquals(
+    [fixture.task("a").resources, fixture.task("a").restrictions],
+    [{
+      MEMORY: 2 ** 60,
+      ODD: Infinity,
+    }, [
+      "an object",
+      "w",
+    ]],
+  );
 });
 
 Deno.test("Python graphs of one generation overlap in the order, as in Dask", () => {

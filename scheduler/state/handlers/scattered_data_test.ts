@@ -42,10 +42,10 @@ Deno.test("updateData: tasks run on a value, which is freed when nobody needs it
   assertEquals(s.client(ALICE, { op: "client-releases-keys", keys: keys("x") }), [`${A} free-keys x`]);
   assertEquals(s.stateOf("y"), "memory");
   s.client(ALICE, { op: "client-releases-keys", keys: keys("y") });
-  assertEquals([s.state.tasks.size, [...s.state.groups.values()].filter((group) => group.taskCount > 0)], [
-    0,
-    [],
-  ]);
+  assertEquals(
+    [s.state.tasks.size, [...s.state.groups.values()].filter((group) => group.taskCount > 0)],
+    [0, []],
+  );
 });
 
 Deno.test("updateData: a lost value is cancelled, with all tasks that wait for it", () => {
@@ -251,10 +251,10 @@ Deno.test("updateData refuses a value that was freed as unregistered, however la
   s.now += FREED_SECONDS + 1;
   s.worker(A, { op: "check-data", keys: [], stimulus_id: "c" });
   assertEquals(s.state.workers.get(A)?.freeing.size, 0);
-  assertEquals([
-    s.state.view.workers.willFree(A, "x" as Key, 0),
-    s.state.view.workers.wasToldToFree(A, "x" as Key),
-  ], [true, false]);
+  assertEquals(
+    [s.state.view.workers.willFree(A, "x" as Key, 0), s.state.view.workers.wasToldToFree(A, "x" as Key)],
+    [true, false],
+  );
   assertEquals([give(0)[0], s.stateOf("x")], [`${A} free-keys x`, "unknown"]);
   assertEquals(give(2), ["alice key-in-memory x"]);
 });

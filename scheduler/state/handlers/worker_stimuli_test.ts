@@ -174,11 +174,10 @@ Deno.test("A task that secedes makes room for another once, and its duration is 
   const occupied = fixture.state.view.workers.totalOccupancy;
   for (const wrong of [left("x", runId + 1, 1), left("no", 1, 1)]) fixture.worker(A, wrong);
   fixture.worker(B, left("x", runId, 1));
-  assertEquals([ws.longRunning.size, ws.busy, fixture.state.view.workers.totalOccupancy], [
-    0,
-    ws.processing.size,
-    occupied,
-  ]);
+  assertEquals(
+    [ws.longRunning.size, ws.busy, fixture.state.view.workers.totalOccupancy],
+    [0, ws.processing.size, occupied],
+  );
   fixture.worker(A, left("x", runId, 2));
   assertEquals([ws.longRunning.size, task(fixture, "x").group.prefix.duration], [1, 2]);
   const { busy } = ws;

@@ -52,11 +52,10 @@ Deno.test("Python gets Dask's own classes for tasks that nobody could run", () =
   const [name, , workers, resources, timeout] = seen(
     new NoWorkerError(key, 5, ["a", canonicalKey(7) as string], { GPU: 1 }, "deno"),
   );
-  assertEquals([name, resources, timeout], [
-    "distributed.scheduler.NoValidWorkerError",
-    new Map([["GPU", 1]]),
-    5,
-  ]);
+  assertEquals(
+    [name, resources, timeout],
+    ["distributed.scheduler.NoValidWorkerError", new Map([["GPU", 1]]), 5],
+  );
   assert(workers instanceof PyObject);
   assertEquals(workers.args, [["a", 7]]);
 });

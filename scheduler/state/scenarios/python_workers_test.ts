@@ -77,11 +77,10 @@ Deno.test("An actor fails with its worker, though others hold handles to it, and
     `${C} remove-worker ${A}`,
   ]);
   const failure = fixture.state.tasks.get("call" as Key)?.failure;
-  assertEquals([failure?.culprit, failure?.exception, failure?.traceback], [
-    "actor" as Key,
-    `RuntimeError: Worker holding Actor was lost: "actor"`,
-    null,
-  ]);
+  assertEquals(
+    [failure?.culprit, failure?.exception, failure?.traceback],
+    ["actor" as Key, `RuntimeError: Worker holding Actor was lost: "actor"`, null],
+  );
 });
 
 Deno.test("A task runs only where its abstract resources are, however loose its other restrictions", () => {

@@ -41,11 +41,10 @@ function busyCluster(): SchedulerFixture {
 
 Deno.test("SchedulerState answers queries about the results and tasks of workers", () => {
   const { state } = busyCluster();
-  assertEquals([state.view.workers.count, state.view.workers.totalNthreads, state.view.workers.totalMemory], [
-    2,
-    5,
-    1000,
-  ]);
+  assertEquals(
+    [state.view.workers.count, state.view.workers.totalNthreads, state.view.workers.totalMemory],
+    [2, 5, 1000],
+  );
   assertEquals(new Map(state.view.workers.ncores()), new Map([[A, 2], [B, 3]]));
   assertEquals([state.view.workers.has(A), state.view.workers.has(NOBODY)], [true, false]);
   assertEquals([state.view.clients.has(ALICE), state.view.clients.has("eve" as ClientId)], [true, false]);
@@ -262,10 +261,10 @@ Deno.test("WorkerQueries.willFree detects a value that a worker received before 
     false,
     false,
   ]);
-  assertEquals([state.view.workers.willFree(A, "x" as Key, 0), state.view.workers.willFree(NOBODY, v, 0)], [
-    false,
-    false,
-  ]);
+  assertEquals(
+    [state.view.workers.willFree(A, "x" as Key, 0), state.view.workers.willFree(NOBODY, v, 0)],
+    [false, false],
+  );
 });
 
 Deno.test("SchedulerState handles names that a peer chose for hash collisions like any others", () => {

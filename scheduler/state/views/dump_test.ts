@@ -72,12 +72,10 @@ Deno.test("SchedulerView.dump describes tasks with Dask's names, and what they r
     type: null,
   });
   const [x, z] = [tasks["x-1"], tasks["z-1"]];
-  assertEquals([x?.["dependents"], x?.["waiters"], x?.["who_has"], x?.["processing_on"]], [
-    [Y],
-    [Y],
-    [AY],
-    null,
-  ]);
+  assertEquals(
+    [x?.["dependents"], x?.["waiters"], x?.["who_has"], x?.["processing_on"]],
+    [[Y], [Y], [AY], null],
+  );
   assertEquals([z?.["erred_on"], z?.["exception_blame"]], [[A], "z-1"]);
   assertEquals([x?.["type"], String(z?.["exception_text"]).slice(0, 7)], ["number", 'Error("']);
 });
@@ -147,11 +145,10 @@ Deno.test("SchedulerView.dump leaves fields out at any level", () => {
   assertEquals(Object.keys(rest), ["transition_log", "transition_counter", "workers"]);
   assertEquals("memory" in ((rest as { workers: Fields }).workers[A] ?? {}), false);
   const log = rest["transition_log"] as unknown[];
-  assertEquals([rest["transition_counter"], log.length, log.at(-1)], [
-    8,
-    8,
-    ["z-1", "processing", "erred", {}, "erred-z-1", 1009],
-  ]);
+  assertEquals(
+    [rest["transition_counter"], log.length, log.at(-1)],
+    [8, 8, ["z-1", "processing", "erred", {}, "erred-z-1", 1009]],
+  );
   assertEquals(state.view.dump(Object.keys(state.view.dump()).filter((name) => name !== "memory")), {
     memory: MEMORY,
   });

@@ -57,9 +57,10 @@ async function _skips(client: Client, a: Future<number>, b: Future<string>): Pro
   const _record: { a: number | undefined } = await client.gather({ a }, { errors: "skip" });
   const _list: (number | string)[] = await client.gather([a, b], { errors: "skip" });
   const _tuple: [number, string] = await client.gather([a, b], { timeout: "5s" });
-  const _inside: { p: [number | undefined, string | undefined] } = await client.gather({ p: [a, b] }, {
-    errors: "skip",
-  });
+  const _inside: { p: [number | undefined, string | undefined] } = await client.gather(
+    { p: [a, b] },
+    { errors: "skip" },
+  );
   const pair = (_: [x?: number, y?: string]) => 1;
   const _optional: Future<number> = client.submit(pair, [1, "y"]);
   // @ts-expect-error a wrong element of a tuple whose elements are optional

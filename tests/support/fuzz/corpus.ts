@@ -138,29 +138,26 @@ function ownMessages(): unknown[] {
     { op: "variable_get", name: "fuzz", timeout: 0.01, client: "Client-fuzz", token: "Client-fuzz/2" },
     [{ op: "variable-get-ended", name: "fuzz", token: "Client-fuzz/2" }],
     [{ op: "event", topic: "t", event: [1, "x"] }, { op: "restart" }],
-    [{ op: "log-event", topic: "t", msg: 1 }, {
-      op: "steal-response",
-      key: "inc-1",
-      state: "ready",
-      ...stimulus,
-    }],
+    [
+      { op: "log-event", topic: "t", msg: 1 },
+      { op: "steal-response", key: "inc-1", state: "ready", ...stimulus },
+    ],
     [{
       op: "update-graph",
-      groups: [{
-        function: HASHES[0],
-        tasks: [["inc-1", args, []], ["inc-2", args, [["inc-1", 1, "rows", 0]]]],
-      }, { function: HASHES[0], tasks: [["inc-3", args, []]], variant: 0 }],
+      groups: [
+        { function: HASHES[0], tasks: [["inc-1", args, []], ["inc-2", args, [["inc-1", 1, "rows", 0]]]] },
+        { function: HASHES[0], tasks: [["inc-3", args, []]], variant: 0 },
+      ],
       functions: [[HASHES[0], BODIES[0]]],
       annotations: { priority: 1, own: { team: "a" } },
       variants: [{ priority: 1, retries: 1 }],
       fifo_timeout: 0.1,
       number: 1,
     }],
-    [{ op: "client-releases-keys", keys: ["inc-1"] }, {
-      op: "client-desires-keys",
-      keys: ["inc-2"],
-      number: 2,
-    }],
+    [
+      { op: "client-releases-keys", keys: ["inc-1"] },
+      { op: "client-desires-keys", keys: ["inc-2"], number: 2 },
+    ],
     [{ op: "client-needs-keys", keys: ["inc-1"] }],
     [{ op: "reads-checked", run_id: 1, keys: ["inc-1"], read: true }],
     [{ op: "positions-located", places: [["0123456789abcdef:1:20", "file:///main.ts:3:5"]] }],
@@ -194,16 +191,14 @@ function ownMessages(): unknown[] {
       startstops: [],
       ...stimulus,
     }],
-    [{ op: "add-keys", keys: ["inc-1"], ...stimulus }, {
-      op: "release-worker-data",
-      key: "inc-1",
-      ...stimulus,
-    }],
-    [{ op: "reschedule", key: "inc-1", ...stimulus }, {
-      op: "request-refresh-who-has",
-      keys: ["inc-1"],
-      ...stimulus,
-    }],
+    [
+      { op: "add-keys", keys: ["inc-1"], ...stimulus },
+      { op: "release-worker-data", key: "inc-1", ...stimulus },
+    ],
+    [
+      { op: "reschedule", key: "inc-1", ...stimulus },
+      { op: "request-refresh-who-has", keys: ["inc-1"], ...stimulus },
+    ],
     [{ op: "reschedule", key: "inc-1", run_id: 1, skipped: [0], ...stimulus }],
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
     [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
@@ -230,11 +225,10 @@ function ownMessages(): unknown[] {
       lines: [{ time: 1, key: null, attempt: 1, level: "error", text: "a" }],
     }],
     [{ op: "worker-status-change", status: "paused", ...stimulus }, { op: "keep-alive" }],
-    [{ op: "worker-threads", nthreads: 1, ...stimulus }, {
-      op: "recall-tasks",
-      keys: ["inc-1"],
-      ...stimulus,
-    }],
+    [
+      { op: "worker-threads", nthreads: 1, ...stimulus },
+      { op: "recall-tasks", keys: ["inc-1"], ...stimulus },
+    ],
     [{ op: "steal-request", key: "inc-1", ...stimulus }, { op: "cancel-compute", key: "inc-1", ...stimulus }],
     [{
       op: "compute-task",
@@ -260,30 +254,32 @@ function ownMessages(): unknown[] {
       span_id: null,
       ...stimulus,
     }],
-    [{ op: "register-functions", functions: [["aa", new Uint8Array([1])]] }, {
-      op: "free-functions",
-      functions: [HASHES[0]],
-    }, { op: "tell-console", wanted: true }],
+    [
+      { op: "register-functions", functions: [["aa", new Uint8Array([1])]] },
+      { op: "free-functions", functions: [HASHES[0]] },
+      { op: "tell-console", wanted: true },
+    ],
     [{ op: "permits-granted", key: "inc-1", run: "a", granted: 2 }],
     [{ op: "keep-results", results: [["inc-0", new Uint8Array([1])]], ...stimulus }],
-    [{ op: "free-keys", keys: ["inc-1"], ...stimulus }, {
-      op: "remove-replicas",
-      keys: ["inc-1"],
-      ...stimulus,
-    }],
+    [
+      { op: "free-keys", keys: ["inc-1"], ...stimulus },
+      { op: "remove-replicas", keys: ["inc-1"], ...stimulus },
+    ],
     [{ op: "acquire-replicas", who_has: { a: ["tcp://127.0.0.1:1"] }, nbytes: { a: 1 }, ...stimulus }],
-    [{ op: "refresh-who-has", who_has: { a: [] }, ...stimulus }, {
-      op: "remove-worker",
-      worker: "tcp://h:1",
-      ...stimulus,
-    }],
-    [{ op: "heard", number: 3 }, {
-      op: "key-in-memory",
-      key: "inc-1",
-      type: null,
-      workers: ["tcp://127.0.0.1:1"],
-      result: new Uint8Array([1]),
-    }],
+    [
+      { op: "refresh-who-has", who_has: { a: [] }, ...stimulus },
+      { op: "remove-worker", worker: "tcp://h:1", ...stimulus },
+    ],
+    [
+      { op: "heard", number: 3 },
+      {
+        op: "key-in-memory",
+        key: "inc-1",
+        type: null,
+        workers: ["tcp://127.0.0.1:1"],
+        result: new Uint8Array([1]),
+      },
+    ],
     [{ op: "lost-data", key: "inc-1" }, { op: "cancelled-keys", keys: ["inc-1"], reason: "r", msg: null }],
     [{ op: "key-finished", key: "inc-1" }, { op: "check-reads", run_id: 1, keys: ["inc-1"] }],
     [{ op: "locate-positions", positions: ["0123456789abcdef:1:20"] }],
@@ -297,11 +293,11 @@ function ownMessages(): unknown[] {
     [{ op: "job-cancelled", reason: "its job was cancelled" }, { op: "exit-code", code: 1 }],
     [{ op: "durable", number: 3 }, { op: "durable", number: 4, failure: "the disk is full" }],
     [{ op: "uncommitted", key: "inc-1", epoch: 1 }, { op: "durable", number: 4, epoch: 2 }],
-    [{ op: "still-held", keys: ["inc-0"] }, { op: "still-assigned", runs: [["inc-1", 1]] }, {
-      op: "rejoined",
-      frees: 7,
-      programs: ["Client-fuzz"],
-    }],
+    [
+      { op: "still-held", keys: ["inc-0"] },
+      { op: "still-assigned", runs: [["inc-1", 1]] },
+      { op: "rejoined", frees: 7, programs: ["Client-fuzz"] },
+    ],
     [{ op: "program-joined", program: "Client-fuzz" }, { op: "program-left", program: "Client-fuzz" }],
     { ...registration("tcp://127.0.0.1:9", "fuzz"), metrics: METRICS, rejoin: true },
     { op: "queue_get", name: "fuzz", timeout: 0.01, batch: false, request_id: ["Client-fuzz", 0, 1] },
@@ -325,14 +321,17 @@ function ownMessages(): unknown[] {
     },
     [{
       op: "update-graph",
-      groups: [{
-        function: HASHES[1],
-        tasks: [["inc-3", args, [["inc-4", 0]]], ["inc-4", args, [["inc-5", 0], ["inc-1", 1]]], [
-          "inc-5",
-          args,
-          [],
-        ]],
-      }, { function: HASHES[0], tasks: [["inc-6", args, [["inc-7", 0]]], ["inc-7", args, [["inc-6", 0]]]] }],
+      groups: [
+        {
+          function: HASHES[1],
+          tasks: [
+            ["inc-3", args, [["inc-4", 0]]],
+            ["inc-4", args, [["inc-5", 0], ["inc-1", 1]]],
+            ["inc-5", args, []],
+          ],
+        },
+        { function: HASHES[0], tasks: [["inc-6", args, [["inc-7", 0]]], ["inc-7", args, [["inc-6", 0]]]] },
+      ],
       functions: [[HASHES[1], BODIES[1]]],
       annotations: {
         workers: ["fuzz"],
@@ -348,11 +347,10 @@ function ownMessages(): unknown[] {
       nbytes: { "inc-8": 8 },
       client: "Client-fuzz",
     }],
-    [{ op: "long-running", key: "inc-1", run_id: 1, compute_duration: 0.5, ...stimulus }, {
-      op: "log-event",
-      topic: "x",
-      msg: {},
-    }],
+    [
+      { op: "long-running", key: "inc-1", run_id: 1, compute_duration: 0.5, ...stimulus },
+      { op: "log-event", topic: "x", msg: {} },
+    ],
     { op: "identity", n_workers: -1 },
     { op: "ncores", workers: null },
     { op: "processing", workers: ["tcp://127.0.0.1:8"] },

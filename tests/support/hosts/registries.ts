@@ -58,17 +58,24 @@ function cached(specifiers: readonly string[]): NpmPackage[] {
 const leaf = (version: string) => npm("leaf", version, `export default ["leaf ${version}"];`);
 /** CommonJS, without a main module. */
 const old = (version: string) =>
-  npm("old", version, `module.exports = ["old ${version}", ...require("leaf").default];`, { leaf: "^1" }, {
-    type: "commonjs",
-    exports: { "./list": "./index.js" },
-  });
+  npm(
+    "old",
+    version,
+    `module.exports = ["old ${version}", ...require("leaf").default];`,
+    { leaf: "^1" },
+    { type: "commonjs", exports: { "./list": "./index.js" } },
+  );
 const rates = (origin: string) =>
   npm("@corp/rates", "1.0.0", `console.log("RAN ${origin}"); export default ["${origin} rates"];`);
 /** Only its optional dependency for this platform differs between the registries. */
 const native = (origin: string) => [
-  npm("@corp/native", "1.0.0", 'export { default } from "@corp/linux";', { "@corp/linux": "1.0.0" }, {
-    optionalDependencies: { "@corp/linux": "1.0.0" },
-  }),
+  npm(
+    "@corp/native",
+    "1.0.0",
+    'export { default } from "@corp/linux";',
+    { "@corp/linux": "1.0.0" },
+    { optionalDependencies: { "@corp/linux": "1.0.0" } },
+  ),
   npm("@corp/linux", "1.0.0", `console.log("RAN ${origin}"); export default [];`, {}, { os: ["linux"] }),
 ];
 const twig = (version: string) => jsr("@test/twig", version, `export default ["twig ${version}"];`);

@@ -17,10 +17,10 @@ export const ARGUMENTS: Readonly<Record<string, unknown>> = {
   bytes: Uint8Array.of(0, 255),
   array: Float64Array.of(1.5, -0, NaN),
   columns: Array.from({ length: 300 }, (_, id) => ({ id, city: `c${id % 3}` })),
-  clone: new Map<unknown, unknown>([[1n, new Set([new Date(86_400_000)])], [
-    /a/g,
-    new URL("https://a.test/"),
-  ]]),
+  clone: new Map<unknown, unknown>([
+    [1n, new Set([new Date(86_400_000)])],
+    [/a/g, new URL("https://a.test/")],
+  ]),
   buffers: { large: new Uint8Array(70_000).fill(7), small: Int16Array.of(-1) },
 };
 

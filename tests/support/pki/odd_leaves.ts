@@ -81,12 +81,15 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
       "key usage with nine unused bits": only(keyUsage(0x80, 9), usages),
       "no alternative name in its list": leaf(alternativeNames()),
     }],
-    [{ isBorderline: true }, {
-      "a NULL behind the version": version(integer(2), NULL),
-      "two versions": version(integer(2), integer(2)),
-      "an alternative name of no kind": leaf(alternativeNames(der(0x89, U(1)))),
-      "an alternative name that is text": leaf(alternativeNames(der(Tag.utf8String, U(0x61)))),
-    }],
+    [
+      { isBorderline: true },
+      {
+        "a NULL behind the version": version(integer(2), NULL),
+        "two versions": version(integer(2), integer(2)),
+        "an alternative name of no kind": leaf(alternativeNames(der(0x89, U(1)))),
+        "an alternative name that is text": leaf(alternativeNames(der(Tag.utf8String, U(0x61)))),
+      },
+    ],
     [REFUSED, {
       "unknown critical extension": leaf(derExtension("1.2.3.4", true, NULL)),
       "an algorithm with a NULL": { algorithm: der(Tag.sequence, derOid("1.2.840.10045.4.3.2"), NULL) },
@@ -100,23 +103,29 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
       ),
       "a key of no known kind": key(der(Tag.sequence, derOid("1.2.3.4")), derBitString(0, U(1, 2, 3))),
     }],
-    [{ refused: /does not lead to the CA in "tlsCaFile"/ }, {
-      "CA:TRUE": only(basicConstraints(true), usages),
-    }],
-    [{ refused: /has expired/ }, {
-      "times that end before they begin": times(utc("400101000000Z"), utc("200101000000Z")),
-    }],
-    [{ refused: /can't be read: DER: expected tag 49/ }, {
-      "a name that is none": { subject: der(Tag.sequence, NULL) },
-    }],
+    [
+      { refused: /does not lead to the CA in "tlsCaFile"/ },
+      { "CA:TRUE": only(basicConstraints(true), usages) },
+    ],
+    [
+      { refused: /has expired/ },
+      { "times that end before they begin": times(utc("400101000000Z"), utc("200101000000Z")) },
+    ],
+    [
+      { refused: /can't be read: DER: expected tag 49/ },
+      { "a name that is none": { subject: der(Tag.sequence, NULL) } },
+    ],
     [{ refused: /is X\.509 v1/ }, { "v1": { version: null, extensions: null } }],
-    [{ refused: /is X\.509 v[24]/ }, {
-      "v2": { ...version(integer(1)), extensions: null },
-      "v4": version(integer(3)),
-      "version 00 02": version(integer(0, 2)),
-      "version 01 02": version(integer(1, 2)),
-      "version ff 02": version(integer(0xff, 2)),
-    }],
+    [
+      { refused: /is X\.509 v[24]/ },
+      {
+        "v2": { ...version(integer(1)), extensions: null },
+        "v4": version(integer(3)),
+        "version 00 02": version(integer(0, 2)),
+        "version 01 02": version(integer(1, 2)),
+        "version ff 02": version(integer(0xff, 2)),
+      },
+    ],
     [REFUSED, {
       "long length of the version": { version: U(Tag.context, 0x81, 3, 2, 1, 2) },
       "long length of the key": { publicKey: U(Tag.sequence, 0x81, ...publicKey.subarray(1)) },
@@ -137,9 +146,10 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
       "basic constraints twice": leaf(basicConstraints(false)),
       "extended key usage twice": leaf(extendedKeyUsage(SERVER_AUTH)),
     }],
-    [{ refused: /may not sign handshakes/ }, {
-      "key usage of no bits": only(derExtension("2.5.29.15", true, derBitString(0, U())), usages),
-    }],
+    [
+      { refused: /may not sign handshakes/ },
+      { "key usage of no bits": only(derExtension("2.5.29.15", true, derBitString(0, U())), usages) },
+    ],
     [REFUSED, {
       "CA:01": constraints(der(Tag.boolean, U(1))),
       "a path length of two bytes": constraints(der(Tag.boolean, U(0xff)), integer(1, 0)),
@@ -160,13 +170,16 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
       "a third time": { validity: der(Tag.sequence, validity().subarray(2), NULL) },
       "another algorithm outside": { outerAlgorithm: der(Tag.sequence, derOid("1.2.840.10045.4.3.3")) },
     }],
-    [{ refused: /did not prove that it has the private key/ }, {
-      "a key with a NULL behind it": key(publicKey.subarray(2), NULL),
-      "a key with an unused bit": key(P256, derBitString(1, point)),
-      "a key that is bytes": key(P256, der(Tag.octetString, point)),
-      "a key of no bits": key(P256, der(Tag.bitString)),
-      "no key": key(),
-    }],
+    [
+      { refused: /did not prove that it has the private key/ },
+      {
+        "a key with a NULL behind it": key(publicKey.subarray(2), NULL),
+        "a key with an unused bit": key(P256, derBitString(1, point)),
+        "a key that is bytes": key(P256, der(Tag.octetString, point)),
+        "a key of no bits": key(P256, der(Tag.bitString)),
+        "no key": key(),
+      },
+    ],
     [REFUSED, {
       "serial number that is bytes": { serial: der(Tag.octetString, U(5)) },
       "empty field of extensions": { extensionsField: der(Tag.context | 3) },

@@ -61,12 +61,10 @@ const TUPLE = ["x", 0];
 const TUPLE_KEY = '\u0001["x",0]';
 
 /** Key of a task. */
-export const KEY: FieldKind = kind([...same("x", long(10_000)), [TUPLE, TUPLE_KEY]], [
-  ABSENT,
-  null,
-  {},
-  long(10_001),
-]);
+export const KEY: FieldKind = kind(
+  [...same("x", long(10_000)), [TUPLE, TUPLE_KEY]],
+  [ABSENT, null, {}, long(10_001)],
+);
 /** Keys of tasks; Python also sends sets. */
 export const KEYS: FieldKind = kind(
   [...same(["x"], []), [new Set(["x", "y"]), ["x", "y"]], [[TUPLE], [TUPLE_KEY]]],
@@ -77,12 +75,10 @@ export const NAMED_KEYS: FieldKind = kind([...KEYS.read, ...same([long(10_001)])
 /** Id, name or address. */
 export const NAME: FieldKind = kind(same("n", long(1000)), [ABSENT, null, 1, long(1001)]);
 /** Names or addresses of workers; null for all. Python also sends one alone, sets, and numbers. */
-export const NAMES: FieldKind = kind([
-  ...same(["a"], [], null),
-  ["a", ["a"]],
-  [new Set(["a", 1]), ["a", "\u00011"]],
-  [ABSENT, null],
-], [{}, [null], [[]], [long(1001)]]);
+export const NAMES: FieldKind = kind(
+  [...same(["a"], [], null), ["a", ["a"]], [new Set(["a", 1]), ["a", "\u00011"]], [ABSENT, null]],
+  [{}, [null], [[]], [long(1001)]],
+);
 /** Any text. */
 export const TEXT: FieldKind = kind(same("t", "", long(20_000)), [ABSENT, null, 1]);
 /** Finite number. */
@@ -110,12 +106,10 @@ export const HOLDERS: FieldKind = kind(
   [ABSENT, null, 1, { x: "a" }, { x: ["a", 1] }, { x: [long(1001)] }, new Map([[null, []]])],
 );
 /** Something for each key. */
-export const KEYED: FieldKind = kind([...same({ x: 8 }, {}), [new Map([[TUPLE, 8]]), { [TUPLE_KEY]: 8 }]], [
-  ABSENT,
-  null,
-  1,
-  new Map([[null, 8]]),
-]);
+export const KEYED: FieldKind = kind(
+  [...same({ x: 8 }, {}), [new Map([[TUPLE, 8]]), { [TUPLE_KEY]: 8 }]],
+  [ABSENT, null, 1, new Map([[null, 8]])],
+);
 
 /**
  * Tries each field of a message with all values of its kind. The parser must return exactly what is to be

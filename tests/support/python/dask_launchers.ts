@@ -120,10 +120,10 @@ export async function runOperator(image: Image, manifest: string): Promise<void>
   });
   const address = await schedulerAddress(first);
   await Deno.stat(`${volume}/journal.db`);
-  const added = [{ name: "DASK_WORKER_NAME", value: "w-1" }, {
-    name: "DASK_SCHEDULER_ADDRESS",
-    value: address,
-  }];
+  const added = [
+    { name: "DASK_WORKER_NAME", value: "w-1" },
+    { name: "DASK_SCHEDULER_ADDRESS", value: address },
+  ];
   await using second = new Pod(image, { ...worker, env: [...worker.env, ...added] });
   await second.line(/Registered to:.*dashboard at:|dashboard at:.*Registered to:/s);
   await Promise.all([first.probe(), second.probe()]);

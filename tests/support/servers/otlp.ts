@@ -140,7 +140,7 @@ export class OtlpReceiver implements AsyncDisposable {
     }
     if (
       path ===
-        "/v1/metrics"
+      "/v1/metrics"
     ) this.#each(body, "Metrics", "metrics", (service, metric) => this.#addMetric(service, metric));
   }
 

@@ -103,17 +103,22 @@ export class AdaptiveCluster implements AsyncDisposable {
       finished: new Promise(() => {}),
       close: () => this.#scheduler.close(),
     };
-    this.#cluster = await this.#during(ClusterLifecycle.start({
-      name: "AdaptiveCluster",
-      scheduler: () => Promise.resolve(scheduler),
-      worker: this.#startWorker,
-      workers: {},
-      nWorkers: 0,
-      maximum: Infinity,
-      security: undefined,
-      config: this.#setting.config,
-      platform: this.#role.platform,
-    }, {}));
+    this.#cluster = await this.#during(
+      ClusterLifecycle.start(
+        {
+          name: "AdaptiveCluster",
+          scheduler: () => Promise.resolve(scheduler),
+          worker: this.#startWorker,
+          workers: {},
+          nWorkers: 0,
+          maximum: Infinity,
+          security: undefined,
+          config: this.#setting.config,
+          platform: this.#role.platform,
+        },
+        {},
+      ),
+    );
     this.#cluster.adapt(options);
     await this.until(() => this.#program?.isOpen === true);
   }

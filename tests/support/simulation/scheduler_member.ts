@@ -74,19 +74,22 @@ export class SchedulerMember {
     const { parts, config, world, onRecord, journal } = this.#setting;
     const { role } = this;
     const options = { host: HOST, port: PORT, protocol: "tcp", config } as const;
-    this.#shell = await SchedulerServer.start({ ...options, ...journal && { journal: JOURNAL_NAME } }, {
-      platform: role.platform,
-      ...journal && { openJournal: () => Promise.resolve(journal.disk.open(role)) },
-      ...onRecord !== undefined && { onRecord },
-      makeState: (options) => {
-        const checked = { ...options, validate: true, transitionCounterMax: 1_000_000 };
-        this.functions = new FunctionBodies();
-        const state = parts.makeScheduler(...standardArguments(checked, this.functions));
-        this.#watch(state);
-        this.#state = state;
-        return state;
+    this.#shell = await SchedulerServer.start(
+      { ...options, ...journal && { journal: JOURNAL_NAME } },
+      {
+        platform: role.platform,
+        ...journal && { openJournal: () => Promise.resolve(journal.disk.open(role)) },
+        ...onRecord !== undefined && { onRecord },
+        makeState: (options) => {
+          const checked = { ...options, validate: true, transitionCounterMax: 1_000_000 };
+          this.functions = new FunctionBodies();
+          const state = parts.makeScheduler(...standardArguments(checked, this.functions));
+          this.#watch(state);
+          this.#state = state;
+          return state;
+        },
       },
-    });
+    );
     this.#shell.finished.catch((error) => world.fail(error));
   }
 

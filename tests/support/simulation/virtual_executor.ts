@@ -38,12 +38,11 @@ export class VirtualExecutor extends CheckedExecutor {
   constructor(setting: Setting, role: SimulatedProcess, slowness: number, options: ExecutorOptions) {
     const { world } = setting;
     const kind = role.emulation === undefined && world.random.chance(0.3) ? "process" : "thread";
-    super(options, { kind, slots: world.random.pick([4, 64]) }, {
-      world,
-      name: role.name,
-      clock: role.platform.clock,
-      behaviour: behaviourOf(setting, role, slowness),
-    });
+    super(
+      options,
+      { kind, slots: world.random.pick([4, 64]) },
+      { world, name: role.name, clock: role.platform.clock, behaviour: behaviourOf(setting, role, slowness) },
+    );
     this.#role = role;
   }
 

@@ -111,9 +111,11 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
   },
 
   8(t) {
-    const customers = t.customer.join(nationsIn(t, "AMERICA"), { c_nationkey: "n_nationkey" }, {
-      how: "semi",
-    });
+    const customers = t.customer.join(
+      nationsIn(t, "AMERICA"),
+      { c_nationkey: "n_nationkey" },
+      { how: "semi" },
+    );
     const orders = t.orders.filter(between("o_orderdate", "1995-01-01", "1997-01-01")).join(customers, {
       o_custkey: "c_custkey",
     });
@@ -168,9 +170,11 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
       .sort({ l_shipmode: "asc" }),
 
   13: ({ customer, orders }) =>
-    customer.join(orders.filter("o_comment not like '%special%requests%'"), { c_custkey: "o_custkey" }, {
-      how: "left",
-    })
+    customer.join(
+      orders.filter("o_comment not like '%special%requests%'"),
+      { c_custkey: "o_custkey" },
+      { how: "left" },
+    )
       .aggregate(["c_custkey"], { c_count: "count(o_orderkey)" })
       .aggregate(["c_count"], { custdist: "count(*)" })
       .sort({ custdist: "desc", c_count: "desc" }),
@@ -196,9 +200,11 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
     const parts = part.filter("p_brand <> 'Brand#45' and p_type not like 'MEDIUM POLISHED%'")
       .filter(sql`p_size in ${[49, 14, 23, 45, 19, 3, 36, 9]}`);
     return partsupp.join(parts, { ps_partkey: "p_partkey" })
-      .join(supplier.filter("s_comment like '%Customer%Complaints%'"), { ps_suppkey: "s_suppkey" }, {
-        how: "anti",
-      })
+      .join(
+        supplier.filter("s_comment like '%Customer%Complaints%'"),
+        { ps_suppkey: "s_suppkey" },
+        { how: "anti" },
+      )
       .aggregate(["p_brand", "p_type", "p_size"], { supplier_cnt: "count(distinct ps_suppkey)" })
       .sort({ supplier_cnt: "desc", p_brand: "asc", p_type: "asc", p_size: "asc" });
   },
@@ -220,8 +226,12 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
   },
 
   19({ lineitem, part }) {
-    const kind = (brand: string, containers: string[], least: number, largest: number) =>
-      sql`(p_brand = ${brand} and p_container in ${containers} and p_size between 1 and ${largest}
+    const kind = (
+      brand: string,
+      containers: string[],
+      least: number,
+      largest: number,
+    ) => sql`(p_brand = ${brand} and p_container in ${containers} and p_size between 1 and ${largest}
         and l_quantity between ${least} and ${least + 10})`;
     const small = kind("Brand#12", ["SM CASE", "SM BOX", "SM PACK", "SM PKG"], 1, 5);
     const medium = kind("Brand#23", ["MED BAG", "MED BOX", "MED PKG", "MED PACK"], 10, 10);
@@ -246,9 +256,11 @@ export const TPCH_QUERIES: Readonly<Record<number, (tables: Tables) => Table | P
   21(t) {
     const late = "filter (where l_receiptdate > l_commitdate)";
     // An order has another supplier, and no other that is late.
-    return t.lineitem.join(t.orders.filter("o_orderstatus = 'F'"), { l_orderkey: "o_orderkey" }, {
-      how: "semi",
-    })
+    return t.lineitem.join(
+      t.orders.filter("o_orderstatus = 'F'"),
+      { l_orderkey: "o_orderkey" },
+      { how: "semi" },
+    )
       .aggregate(["l_orderkey"], {
         is_shared: "min(l_suppkey) <> max(l_suppkey)",
         first_late: `min(l_suppkey) ${late}`,

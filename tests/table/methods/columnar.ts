@@ -143,12 +143,15 @@ Deno.test("A Table hands on its columns", async (t) => {
     )
       .as({ a: "timestamp(us)", b: "instant(us)", c: "decimal(21,20)", d: "number" });
     const { a, b, c, d } = await table.toColumns();
-    assertEquals([a, `${b}`, c, d], [
-      BigInt64Array.of(1000n),
-      "1970-01-01T00:00:00.000001Z",
-      ["0.12345678901234567891"],
-      Float64Array.of(5),
-    ]);
+    assertEquals(
+      [a, `${b}`, c, d],
+      [
+        BigInt64Array.of(1000n),
+        "1970-01-01T00:00:00.000001Z",
+        ["0.12345678901234567891"],
+        Float64Array.of(5),
+      ],
+    );
   });
 
   await t.step("toColumns gives short texts, very long ones and JSON, beside a column rowid", async () => {

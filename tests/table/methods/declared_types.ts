@@ -32,10 +32,14 @@ const EXACT: readonly (readonly [string, ParquetType, unknown])[] = [
   ["'[1]'::json", "json", [1]],
   ["[1.5, null]", "decimal(9,2)?[]", ["1.50", null]],
   ["[[1, 2]::bigint[2]]", ["number[]"], [[1, 2]]],
-  [`[{"it's": 1.5, n: 2::bigint}, null]`, [{ n: "number", "it's": "decimal(9,2)" }], [{
-    n: 2,
-    "it's": "1.50",
-  }, null]],
+  [
+    `[{"it's": 1.5, n: 2::bigint}, null]`,
+    [{ n: "number", "it's": "decimal(9,2)" }],
+    [{
+      n: 2,
+      "it's": "1.50",
+    }, null],
+  ],
 ];
 
 /** Values that a declared type would change. */
@@ -81,11 +85,11 @@ Deno.test("Table.as", async (t) => {
           ["decimal(20,1)", "7.0"],
         ],
       ],
-      ["'1970-01-02'", ["date", "timestamp_s", "timestamp_ms", "timestamp", "timestamp_ns", "timestamptz"], [
-        ["day", new Date(864e5)],
-        ["date", new Date(864e5)],
-        ["timestamp(ns)", 864n * 10n ** 11n],
-      ]],
+      [
+        "'1970-01-02'",
+        ["date", "timestamp_s", "timestamp_ms", "timestamp", "timestamp_ns", "timestamptz"],
+        [["day", new Date(864e5)], ["date", new Date(864e5)], ["timestamp(ns)", 864n * 10n ** 11n]],
+      ],
       ["'00:00:01'", ["time", "time_ns"], [["time(us)", new Temporal.PlainTime(0, 0, 1)]]],
     ];
     const cases = families.flatMap(([value, sources, targets]) =>

@@ -121,10 +121,10 @@ Deno.test("Table", async (t) => {
     const totals = renamed.aggregate([name], { ["__proto__"]: sql`sum(${2} * ${column(name)}) + ${1}` }).sort(
       { [name]: "asc" },
     );
-    assertEquals((await totals.toArray()).map(Object.entries), [[[name, 1], ["__proto__", 1715n]], [
-      [name, 2],
-      ["__proto__", 3429n],
-    ]]);
+    assertEquals((await totals.toArray()).map(Object.entries), [
+      [[name, 1], ["__proto__", 1715n]],
+      [[name, 2], ["__proto__", 3429n]],
+    ]);
   });
 
   await t.step("splits only listed aggregates, and keeps their types between tasks", async () => {
@@ -140,9 +140,11 @@ Deno.test("Table", async (t) => {
     };
     for (const [columns, plan] of [[split, /combines/], [whole, /whole groups/]] as const) {
       for (const [name, text] of Object.entries(columns)) {
-        const table = sales.aggregate(["k"], { [name]: text }, { partitions: 3 }).aggregate(["k"], {
-          [name]: `any_value(${name})`,
-        }, { partitions: 2 });
+        const table = sales.aggregate(["k"], { [name]: text }, { partitions: 3 }).aggregate(
+          ["k"],
+          { [name]: `any_value(${name})` },
+          { partitions: 2 },
+        );
         assertMatch((await table.explain()).split("\n")[1] ?? "", plan);
         await same(
           table.withColumns({ [name]: `${name}::varchar` }),
@@ -194,11 +196,10 @@ Deno.test("Table", async (t) => {
     const joined = (right: Table) =>
       wide.join(right.select("key", { other: "text" }), "key").aggregate([], { n: "count_if(text = other)" });
     for (
-      const [right, count, isShuffled] of [[wide.filter("key < 100"), 100n, false], [
-        wide,
-        6000n,
-        true,
-      ]] as const
+      const [right, count, isShuffled] of [
+        [wide.filter("key < 100"), 100n, false],
+        [wide, 6000n, true],
+      ] as const
     ) {
       const tasks = await tasksOf(async () => assertEquals(await joined(right).toArray(), [{ n: count }]));
       assertEquals(tasks.includes("join_shuffle"), isShuffled);

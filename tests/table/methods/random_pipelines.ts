@@ -46,9 +46,13 @@ const files = fc.array(
   fc.oneof(fc.array(row, { maxLength: 2 }), fc.array(row, { minLength: 8, maxLength: 25 })),
   { minLength: 1, maxLength: 4 },
 );
-const options = fc.constantFrom({}, { partitions: 1 }, { partitions: 2 }, { partitions: 3 }, {
-  partitions: 5,
-});
+const options = fc.constantFrom(
+  {},
+  { partitions: 1 },
+  { partitions: 2 },
+  { partitions: 3 },
+  { partitions: 5 },
+);
 const keys = fc.shuffledSubarray(NAMES, { maxLength: 2 });
 
 const filter = fc.constantFrom(
@@ -159,10 +163,16 @@ const window = fc.tuple(keys, options).map(([by, given]) =>
   })
 );
 
-const pairs = fc.constantFrom(["k", "k"], ["k", "b"], ["b", "d"], ["d", "f"], ["f", "f"], ["s", "s"], [
-  "t",
-  "t",
-], ["l", "l"]);
+const pairs = fc.constantFrom(
+  ["k", "k"],
+  ["k", "b"],
+  ["b", "d"],
+  ["d", "f"],
+  ["f", "f"],
+  ["s", "s"],
+  ["t", "t"],
+  ["l", "l"],
+);
 const join = fc.tuple(
   fc.constantFrom(...["inner", "left", "full", "semi", "anti"] as const),
   pairs,
@@ -173,10 +183,11 @@ const join = fc.tuple(
     shown(["join", how, left, right, given, isSelf], (input, other) => {
       const side = aggregated(isSelf ? input : other, [right], { n: "count(*)" }, {});
       const columns = how === "semi" || how === "anti" ? { x: "x" } : { x: "coalesce(x, 0) + n" };
-      const table = input.table.join(side.table.select({ key: right }, "n"), { [left]: "key" }, {
-        how,
-        ...given,
-      });
+      const table = input.table.join(
+        side.table.select({ key: right }, "n"),
+        { [left]: "key" },
+        { how, ...given },
+      );
       const joined =
         `(${input.query}) ${how} join (select ${right} as key, n from (${side.query})) on ${left} = key`;
       return {

@@ -240,10 +240,11 @@ Deno.test("Table", async (t) => {
       );
       // A later filter must not hide right rows from the search.
       await same(
-        sales.joinAsof(rates.select({ next: "id", rate: net }), { id: "next" }, {
-          direction: "forward",
-          how: "inner",
-        })
+        sales.joinAsof(
+          rates.select({ next: "id", rate: net }),
+          { id: "next" },
+          { direction: "forward", how: "inner" },
+        )
           .filter("rate % 1 = 0").join(rates.select({ next: "id" }), "next"),
         `select s.*, r.id as next, r.${net} as rate from sales s asof join rates r on s.id <= r.id
           where r.${net} % 1 = 0`,

@@ -110,11 +110,11 @@ Deno.test("ThreadChannel queues several batches, marks the last one, and then re
   for (let round = 0; round < 100; round++) {
     for (const i of [1, 2, 3]) line.main.post(batch("é".repeat(i), new Uint8Array(1000 + i).fill(round + i)));
     line.thread.take();
-    assertEquals(seen.splice(0), [["é", round + 1, false], ["éé", round + 2, false], [
-      "ééé",
-      round + 3,
-      true,
-    ]]);
+    assertEquals(seen.splice(0), [
+      ["é", round + 1, false],
+      ["éé", round + 2, false],
+      ["ééé", round + 3, true],
+    ]);
   }
   assertEquals(line.posted(), 0);
 });

@@ -122,10 +122,11 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
     ...[{}, { op: "run" }, { op: "ready" }, { op: "stray", text: 1 }, { op: "log", text: "a", slot: 0 }],
     ...[{ op: "log", level: "fatal", text: "a", slot: 0 }, { op: "outcomes", text: "[]" }],
     ...[{ op: "outcomes", text: "[]", headers: [1] }, { op: "unusable" }, { op: "exit", slot: "0" }],
-    ...[{ op: "proxy" }, { op: "proxy", message: { kind: "open", id: 1 } }, {
-      op: "proxy",
-      message: { id: 1 },
-    }],
+    ...[
+      { op: "proxy" },
+      { op: "proxy", message: { kind: "open", id: 1 } },
+      { op: "proxy", message: { id: 1 } },
+    ],
     { op: "proxy", message: { kind: "end", id: 1, error: 5 } },
     { op: "log", level: "info", text: "a", slot: 1, only: "job", dropped: -1 },
     ...[{ op: "stray", text: LONG }, { op: "log", level: "info", text: LONG, slot: 0 }],
@@ -142,10 +143,16 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
   const row = [0, 1, 2, 3, "number", "", -1, 0, 5];
   assertEquals(outcomesFrom(JSON.stringify([row])).length, 1);
   for (
-    const [at, value] of [[0, "0"], [2, null], [4, 5], [5, null], [7, "x"], [8, {}], [4, "x".repeat(1001)], [
-      5,
-      LONG,
-    ]] as const
+    const [at, value] of [
+      [0, "0"],
+      [2, null],
+      [4, 5],
+      [5, null],
+      [7, "x"],
+      [8, {}],
+      [4, "x".repeat(1001)],
+      [5, LONG],
+    ] as const
   ) {
     assertThrows(() => outcomesFrom(JSON.stringify([row.with(at, value as number)])), TypeError);
   }

@@ -91,10 +91,10 @@ Deno.test("ThreadExecutor fails a slow task with a TaskTimeoutError that shows i
   harness.executor.interrupt(key("loop"), "timeout");
   const outcome = failure(await harness.outcome("loop"));
   const { name, message, fields } = decodeError(outcome.error);
-  assertEquals([name, message], [
-    "TaskTimeoutError",
-    `Task "loop" took longer than its time-out of 60000 ms`,
-  ]);
+  assertEquals(
+    [name, message],
+    ["TaskTimeoutError", `Task "loop" took longer than its time-out of 60000 ms`],
+  );
   assertEquals(fields, { code: "TASK_TIMEOUT", timeout: 60_000 });
   assertMatch(outcome.tracebackText, /task:loop\/\w+, <anonymous>:3:/);
   assertEquals(await harness.run((x: number) => x + 1, [1]), 2);

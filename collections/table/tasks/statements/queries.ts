@@ -131,9 +131,8 @@ function pushedDown(
     ...distinct ? [distinct] : [],
   ].map((keys) => keys.map(identityOf));
   const passes = (item: Tree | undefined) =>
-    item !== undefined && isByRow(item) && !isExpanding(item) && !nodesOf(item).some(({ subquery }) =>
-      subquery
-    ) &&
+    item !== undefined && isByRow(item) && !isExpanding(item) &&
+    !nodesOf(item).some(({ subquery }) => subquery) &&
     nodesOf(item).some(({ column_names }) => column_names) &&
     keyLists.every((keys) => keys.includes(identityOf(item)));
   const nodes = nodesOf(tree);

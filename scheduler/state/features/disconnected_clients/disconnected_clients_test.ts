@@ -89,10 +89,11 @@ Deno.test("Resuming a session needs its secret and certificate, and the refusal 
   const carol = new Carol();
   carol.submit(1, "x");
   const refusal = 'Cannot resume the session of client "carol": it is unknown, or has expired';
-  const wrong = [{ ...SESSION, proof: "guessed" }, { ...SESSION, owner: "another" }, {
-    ...SESSION,
-    owner: null,
-  }];
+  const wrong = [
+    { ...SESSION, proof: "guessed" },
+    { ...SESSION, owner: "another" },
+    { ...SESSION, owner: null },
+  ];
   for (const connected of [true, false]) {
     for (const stranger of wrong) assertEquals(carol.back(stranger), refusal);
     assertEquals(carol.sent(), []);

@@ -44,9 +44,12 @@ Deno.test("Jobs has the same records after a restart, and goes on counting", () 
   fixture.send({ op: "close-client" });
   fixture.commit();
   restart(fixture);
-  assertEquals(statuses(fixture), [["finished", { done: 5, cancelled: 1, retried: 1 }], ["running", {
-    done: 1,
-  }]]);
+  assertEquals(statuses(fixture), [
+    ["finished", { done: 5, cancelled: 1, retried: 1 }],
+    ["running", {
+      done: 1,
+    }],
+  ]);
   assertEquals(records(fixture)[0]?.failures, []);
 });
 

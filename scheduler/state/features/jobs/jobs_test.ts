@@ -26,13 +26,10 @@ Deno.test("Jobs keeps a program's record after its Futures and the program are g
   fixture.now += 10;
   fixture.leave(client);
   const { state, owner, started, ended, functions, slowest } = fixture.record("etl");
-  assertEquals([state, owner, started, ended, fixture.machine.tasks.size], [
-    "finished",
-    "ada",
-    1000,
-    1010,
-    0,
-  ]);
+  assertEquals(
+    [state, owner, started, ended, fixture.machine.tasks.size],
+    ["finished", "ada", 1000, 1010, 0],
+  );
   assertEquals(functions.map(({ name, done, runs, seconds }) => [name, done, runs, seconds]), [
     ["load", 2, 2, 6],
     ["sum", 1, 1, 2],
@@ -199,10 +196,13 @@ Deno.test("Jobs counts the tasks that tasks submit for their job, and scattered 
   const graph = pythonGraph([["sub-1"]], ["sub-1"], { submittingTask: "parent-1" as Key });
   fixture.handle({ op: "client-messages", client: ofWorker, messages: [graph] });
   fixture.leave(child, false);
-  assertEquals([fixture.list().total, ...fixture.status("etl")], [1, "running", {
-    pending: 2,
-    cancelled: 1,
-  }]);
+  assertEquals(
+    [fixture.list().total, ...fixture.status("etl")],
+    [1, "running", {
+      pending: 2,
+      cancelled: 1,
+    }],
+  );
 });
 
 Deno.test("Jobs ends a detached job only when it is closed, whatever its clients do", () => {
@@ -274,12 +274,10 @@ Deno.test("Jobs bounds the size of a record", () => {
   for (const [i, key] of all.entries()) fixture.run(key, i, error);
   const record = fixture.record(fixture.list().jobs[0]?.id ?? "");
   const { name, tasks, functions, slowest, failures } = record;
-  assertEquals([name.length, tasks.failed, functions.at(-1)?.name, functions.at(-1)?.failed], [
-    NAME_MAX,
-    all.length,
-    "(others)",
-    20,
-  ]);
+  assertEquals(
+    [name.length, tasks.failed, functions.at(-1)?.name, functions.at(-1)?.failed],
+    [NAME_MAX, all.length, "(others)", 20],
+  );
   assertEquals([slowest.length, slowest[0]?.seconds, failures.length], [SLOWEST_MAX, 119, FAILURES_MAX]);
   assertMatch(failures[0]?.error ?? "", /^Error: m+…\n +at [^]*\nCaused by: Error: c/);
   assert(JSON.stringify(record).length < 450_000);

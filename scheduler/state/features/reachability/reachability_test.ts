@@ -114,10 +114,10 @@ Deno.test("Reachability reports whether a failure is new, and from where a resul
   assertEquals(["a", "b"].map((name) => reach.canHave(worker(name), held)), [true, true]);
   assertEquals(["a", "b"].map((name) => reach.sources(worker(name), held).join("")), ["c", "bc"]);
   assertEquals([reach.reason(worker("b")), reach.reason(worker("c"))], ["again", undefined]);
-  assertEquals([reach.reason(worker("b")) !== undefined, reach.reason(worker("c")) !== undefined], [
-    true,
-    false,
-  ]);
+  assertEquals(
+    [reach.reason(worker("b")) !== undefined, reach.reason(worker("c")) !== undefined],
+    [true, false],
+  );
 });
 
 Deno.test("Reachability never assumes that the scheduler's own network is broken", () => {

@@ -220,11 +220,10 @@ Deno.test("Tasks that others overtook on their worker leave it, if only that has
     const run_id = fixture.state.tasks.get(key)?.runId ?? -1;
     fixture.worker(A, { op: "reschedule", key, run_id, stimulus_id: "recalled" });
   }
-  assertEquals([placeOf(fixture, "x"), fixture.stateOf("y"), fixture.stateOf("z")], [
-    B,
-    "waiting",
-    "waiting",
-  ]);
+  assertEquals(
+    [placeOf(fixture, "x"), fixture.stateOf("y"), fixture.stateOf("z")],
+    [B, "waiting", "waiting"],
+  );
 });
 
 /** B is idle, and can't fetch x. Task y, which needs it, waits on C behind others that don't end. */

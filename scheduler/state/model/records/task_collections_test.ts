@@ -71,11 +71,10 @@ Deno.test("OrderedTaskSet keeps its tasks in insertion order, as a Set does", as
         else assertEquals(line.delete(ts), true);
         if (!model.delete(ts)) model.add(ts);
         const all = [...model];
-        assertEquals([line.size, line.first?.key, line.last?.key], [
-          all.length,
-          all[0]?.key,
-          all.at(-1)?.key,
-        ]);
+        assertEquals(
+          [line.size, line.first?.key, line.last?.key],
+          [all.length, all[0]?.key, all.at(-1)?.key],
+        );
       }
       assertEquals(Array.from(line, ({ key }) => key), Array.from(model, ({ key }) => key));
       for (const ts of model) line.delete(ts);

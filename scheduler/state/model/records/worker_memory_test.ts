@@ -18,10 +18,16 @@ Deno.test("UnmanagedMemory keeps the minimum reading of the last thirty seconds"
     return memory.old;
   };
   assertEquals(memory.old, 0);
-  const readings = [[0, 50], [10, 20], [20, 30], [25, 30], [40, 90], [40.1, 90], [55.1, 60], [
-    70,
-    0,
-  ]] as const;
+  const readings = [
+    [0, 50],
+    [10, 20],
+    [20, 30],
+    [25, 30],
+    [40, 90],
+    [40.1, 90],
+    [55.1, 60],
+    [70, 0],
+  ] as const;
   assertEquals(readings.map(([time, bytes]) => old(time, bytes)), [50, 20, 20, 20, 20, 30, 60, 0]);
 });
 

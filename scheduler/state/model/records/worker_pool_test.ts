@@ -68,11 +68,10 @@ Deno.test("An opaque task reaches a worker of its runtime untouched, without a f
   assertStrictEquals(command.run_spec, PICKLE);
   fixture.worker(PYTHON, taskFinished("load-1", ts.runId));
   fixture.worker(PYTHON, taskFinished("load-2", other.runId));
-  assertEquals([ts.stateName, ts.group.prefix.name, fixture.state.view.workers.totalNthreads], [
-    "memory",
-    "load",
-    7,
-  ]);
+  assertEquals(
+    [ts.stateName, ts.group.prefix.name, fixture.state.view.workers.totalNthreads],
+    ["memory", "load", 7],
+  );
   fixture.state.validateState();
 });
 
@@ -81,10 +80,10 @@ Deno.test("Pools count only their own workers, and keep no others", () => {
   fixture.addWorker(A, 4);
   const ws = addPythonWorker(fixture);
   const { machine } = fixture.state;
-  assertEquals(machine.pools.map(({ runtime, nthreads }) => [runtime, nthreads]), [["deno", 4], [
-    "python",
-    3,
-  ]]);
+  assertEquals(machine.pools.map(({ runtime, nthreads }) => [runtime, nthreads]), [
+    ["deno", 4],
+    ["python", 3],
+  ]);
   assertThrows(() => machine.pool("deno").add(ws), AssertionError, "belongs to another pool");
   ws.pool.running.add(ws);
   assertThrows(() => ws.pool.remove(ws), AssertionError, "in the running set");
