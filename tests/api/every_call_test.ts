@@ -3,7 +3,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { from } from "../../bag.ts";
 import { closure, delayed, SerializationError, type Submitter, wait } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 type Insert = (row: string) => string;
 
@@ -22,7 +22,7 @@ async function inserted(act: (insert: Insert) => Promise<unknown>): Promise<stri
 }
 
 Deno.test("Calls with side effects", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const rows = ["a", "a", "b", "a"];
   const ways: Record<string, (on: Submitter, insert: Insert) => Promise<unknown>> = {
@@ -74,7 +74,7 @@ Deno.test("Calls with side effects", async (t) => {
 });
 
 Deno.test("delayed copies its arguments at the call", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const read = delayed((query: { month: number; data: Float64Array; inputs: number[] }) =>
     [query.month, query.data[0], ...query.inputs].join()

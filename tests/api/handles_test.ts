@@ -1,6 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { closure, SerializationError, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 Deno.test("Handles that only Python's Dask can pass to tasks are rejected, and the error suggests an alternative", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -24,7 +25,7 @@ Deno.test("Handles that only Python's Dask can pass to tasks are rejected, and t
 });
 
 Deno.test("A task can look up an actor by its key", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   class Counter {
     count = 0;

@@ -4,13 +4,14 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { progress, progressOf, type ProgressReport, workerClient } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const sum = (xs: number[]) => xs.reduce((a, b) => a + b, 0);
 const square = (x: number) => x * x;
 
 Deno.test("progressOf counts tasks and their dependencies by function until the last one finishes", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const parts = client.map(square, Array(10).keys());
   const total = client.submit(sum, parts);
@@ -29,7 +30,7 @@ Deno.test("progressOf counts tasks and their dependencies by function until the 
 });
 
 Deno.test("progressOf stops at the first task that fails or was already cancelled", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failing = client.submit(() => {
     throw new Error("no");
@@ -81,7 +82,7 @@ Deno.test("progressOf ends as soon as its tasks finish, without waiting for the 
 });
 
 Deno.test("progressOf limits the connections of concurrent calls; calls over the limit do not count dependencies", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const total = client.submit(sum, client.map(square, [1, 2]));
   const counted = async () => (await Array.fromAsync(progressOf([total]))).at(-1)?.all;

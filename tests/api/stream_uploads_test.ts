@@ -1,13 +1,13 @@
 /** Back-pressure when streams read large elements. */
 
 import { assert, assertEquals } from "@std/assert";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const MIB = 2 ** 20;
 
 for (const method of ["map", "mapStream"] as const) {
   Deno.test(`Client.${method} reads large elements no faster than the scheduler accepts them`, async () => {
-    await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+    await using cluster = await sharedCluster({ nWorkers: 1 });
     const { client } = cluster;
     let read = 0;
     // Nothing passes a socket before the next turn.

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { from, readCsv, readNdjson, readParquet } from "../../bag.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 
 /** `assertEquals` sees no difference between two `Temporal` values, so they become their class and text. */
@@ -44,7 +44,7 @@ const ROWS = Array.from({ length: 12 }, (_, id) => ({
 
 Deno.test("A Bag keeps the digits of times and decimals", async (t) => {
   using folder = new Folder();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const bag = from(client, ROWS, { partitions: 3 });
   let outputs = 0;

@@ -19,6 +19,7 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { Client, type Security, type TaskError } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { tapLog } from "../support/logs.ts";
 import { pollUntil } from "../support/poll.ts";
@@ -34,7 +35,7 @@ function check(row: unknown): unknown {
 }
 
 Deno.test("A failed row has the line at which an editor shows it, in each format and block", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   using folder = new Folder();
   const notes = range(3000).map((i) => i % 1000 === 1 || i === 2999 ? `bad ${i}` : `fine ${i}`);
@@ -104,7 +105,7 @@ Deno.test("The job's record has the rows of each step, and neither it nor a log 
 });
 
 Deno.test("Nothing that lacks a failed row is cached, so the next run repeats only its slice", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   using folder = new Folder();
   const [calls, outage] = [folder.file("calls", ""), folder.file("outage", "")];
   const call = (x: number) => {
@@ -129,7 +130,7 @@ Deno.test("Nothing that lacks a failed row is cached, so the next run repeats on
 });
 
 Deno.test("A row that fails before a limited step does not keep the other rows' calls out of the cache", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   using folder = new Folder();
   const calls = folder.file("calls", "");
   const call = (x: number) => (Deno.writeTextFileSync(calls, `${x}\n`, { append: true }), x);
@@ -171,7 +172,7 @@ Deno.test("A lost partition of a pure Bag must lack the same rows when it is com
 });
 
 Deno.test("An onFailedRow that throws leaves the earlier output, and few files hold the slices", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   using folder = new Folder();
   const rows = range(2000).map((i) => i === 1500 ? "bad" : String(i));
   const write = (onFailedRow: (failed: FailedRow<string>) => unknown) =>
@@ -212,7 +213,7 @@ Deno.test("A module opens its connection once for each thread, and closes it whe
 });
 
 Deno.test("Persisted rows that have all failed leave the earlier output", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using folder = new Folder();
   const { files } = await from(cluster.client, [1, 2]).writeNdjson(folder.path);
   using kept = await from(cluster.client, ["bad", "bad"]).map(check, { onFailedRow() {} }).persist();

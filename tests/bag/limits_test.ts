@@ -6,6 +6,7 @@ import { from } from "../../bag.ts";
 import { Client, currentTask } from "../../mod.ts";
 import { ProcessCluster } from "../support/clusters/process_cluster.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { LogWatch } from "../support/logs.ts";
 import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
@@ -82,7 +83,7 @@ Deno.test("Rows overlap in a process of tasks, and cancelling the job aborts eac
 });
 
 Deno.test("The first failed row aborts the calls beside it, and no other task fails with it", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using server: CountingServer = new CountingServer({
     failsFirst: (x) => x === 7,
     holds: (x) => x === 7 ? server.until(() => server.open.size === 8) : new Promise(() => {}),

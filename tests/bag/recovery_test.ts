@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Bag, from, readNdjson } from "../../bag.ts";
 import { TaskError } from "../../mod.ts";
 import { gateSample } from "../../tools/common/commit_sample.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { startDyingWorkers } from "../support/clusters/dying_workers.ts";
 
 const IDS = Array.from({ length: 400 }, (_, id) => id);
@@ -96,7 +96,7 @@ Deno.test("A Bag whose rows vary", async (t) => {
 });
 
 Deno.test("A Bag runs 1,000 steps in a row, and refuses more until it is persisted", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const increment = (x: number) => x + 1;
   const longer = (bag: Bag<number>, steps: number, options = {}) =>
     Array.from({ length: steps }).reduce<Bag<number>>((last) => last.map(increment, options), bag);

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { gzipSync } from "node:zlib";
 import { type Bag, readCsv, readNdjson, readText } from "../../bag.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder, readRows, writeRows } from "../support/files/files.ts";
 
 Deno.test("Folders such as year=2024 give columns, and includePath the file", async () => {
@@ -107,7 +107,7 @@ Deno.test("Padding after gzip data is ignored, unless more data follows it", asy
 });
 
 Deno.test("Jobs", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   using folder = new Folder();
   const count = 700;

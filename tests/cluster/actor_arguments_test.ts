@@ -13,6 +13,7 @@ import {
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
 
 class Notes {
@@ -253,7 +254,7 @@ Deno.test("An actor runs a busy task's queued calls only while their results are
 });
 
 Deno.test("A task that corrupts its actor calls by modifying built-ins fails, and its worker keeps running", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using notes = await cluster.client.actor(Notes);
   const garble = (notes: Actor<Notes>) => {
     Reflect.set(Array.prototype, "toJSON", () => 1);

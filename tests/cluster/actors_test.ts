@@ -12,6 +12,7 @@ import {
 import { Config } from "../../runtime/config/config.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { captureLog } from "../support/logs.ts";
 
 class Counter {
@@ -36,7 +37,7 @@ class Counter {
 }
 
 Deno.test("Client.actor keeps one stateful object, and runs calls in the order they were made", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   using counter = await client.actor(Counter, 10);
   assertEquals(await Promise.all([counter.add(1), counter.addLater(2), counter.add(3)]), [11, 13, 16]);
@@ -46,7 +47,7 @@ Deno.test("Client.actor keeps one stateful object, and runs calls in the order t
 });
 
 Deno.test("Actor calls use large and small arguments as they were at call time", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using echo = await cluster.client.actor(() => ({ of: (value: unknown) => value }));
   const bytes = new Uint8Array(100_000);
   const values = ["a".repeat(100_000), "b", new Set(["c".repeat(100_000)]), bytes];
@@ -57,14 +58,14 @@ Deno.test("Actor calls use large and small arguments as they were at call time",
 });
 
 Deno.test("Client.actor instantiates a class from a remote module", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { URLSearchParams: Params } = remoteModule<typeof import("node:url")>("node:url");
   using params = await cluster.client.actor(Params as new (text: string) => URLSearchParams, "a=1&b=2");
   assertEquals([await params.get("b"), await params.has("c")], ["2", false]);
 });
 
 Deno.test("An actor's errors are reported like task errors, and the actor keeps running", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   using counter = await client.actor(Counter, 3);
   const error = await assertRejects(() => counter.fail(), RangeError, "at 3");
@@ -91,7 +92,7 @@ class Broken {
 }
 
 Deno.test("An actor's error stack has the source lines of its class, or of the calls that created it", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const source = (await Deno.readTextFile(new URL(import.meta.url))).split("\n");
   /** Returns the frames of an error, with the lines of this file that they name. */
@@ -118,7 +119,7 @@ Deno.test("An actor's error stack has the source lines of its class, or of the c
 });
 
 Deno.test("An actor whose thread exits is lost, and is recreated if it has retries left", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using counter = await cluster.client.with({ retries: 1 }).actor(Counter, 3);
   await counter.add(1);
   const lost = counter.exit();
@@ -145,7 +146,7 @@ Deno.test("Calls fail with a specific error when an actor's worker leaves, and a
 });
 
 Deno.test("An actor's reply does not wait for the next call, and many calls do not need one round trip each", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using counter = await cluster.client.actor(() => {
     let count = 0;
     return { add: () => ++count, never: () => new Promise<void>(() => {}) };
@@ -158,7 +159,7 @@ Deno.test("An actor's reply does not wait for the next call, and many calls do n
 });
 
 Deno.test("An actor's constructor can wait for tasks on a single-threaded worker", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using actor = await cluster.client.actor(async () => {
     const seven = await (await workerClient()).submit(() => 7).result();
     return { get: () => seven };
@@ -167,7 +168,7 @@ Deno.test("An actor's constructor can wait for tasks on a single-threaded worker
 });
 
 Deno.test("An actor's reply can be garbage-collected while later calls of its batch are pending", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using actor = await cluster.client.actor(() => ({ get: () => ({}), hang: () => new Promise(() => {}) }));
   const first = actor.get().then((value) => new WeakRef(value));
   actor.hang().catch(() => {});
@@ -178,7 +179,7 @@ Deno.test("An actor's reply can be garbage-collected while later calls of its ba
 });
 
 Deno.test("A released actor rejects calls", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const counter = await cluster.client.actor(Counter);
   assertEquals(await counter.add(1), 1);
   counter[Symbol.dispose]();
@@ -186,7 +187,7 @@ Deno.test("A released actor rejects calls", async () => {
 });
 
 Deno.test("Clients that use the same key share an actor", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const other = await cluster.connect();
   using first = await cluster.client.with({ key: "counter" }).actor(Counter);
   using second = await other.with({ key: "counter" }).actor(Counter);
@@ -194,7 +195,7 @@ Deno.test("Clients that use the same key share an actor", async () => {
 });
 
 Deno.test("Converting an actor to a string or JSON calls none of its methods", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using counter = await cluster.client.with({ key: "counter" }).actor(Counter);
   assertEquals(JSON.stringify({ counter }), '{"counter":{"key":"counter"}}');
   assertEquals(`${counter}`, 'Actor "counter"');
@@ -202,7 +203,7 @@ Deno.test("Converting an actor to a string or JSON calls none of its methods", a
 });
 
 Deno.test("An actor whose thread exited reports the reason, also to later calls", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using counter = await cluster.client.actor(Counter);
   for (const call of [() => counter.exit(), () => counter.add(1)]) {
     const error = await assertRejects(call, ActorLostError, "must not call Deno.exit");
@@ -211,7 +212,7 @@ Deno.test("An actor whose thread exited reports the reason, also to later calls"
 });
 
 Deno.test("An actor loss that a call has already reported is not logged as unobserved", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const counter = await cluster.client.actor(Counter);
   await assertRejects(() => counter.exit(), ActorLostError);
   await cluster.client.submit(() => 1).result(); // the scheduler has reported the loss before
@@ -242,7 +243,7 @@ Deno.test("Actor calls that never get a reply time out", async () => {
 });
 
 Deno.test("A client that does not connect to workers calls its actors through the scheduler", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { scheduler, security } = cluster;
   await using client = await Client.connect(scheduler.address, {
     ...security && { security },

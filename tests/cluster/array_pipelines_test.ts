@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { Future } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const LENGTH = 20_000;
 
@@ -24,7 +24,7 @@ const PASSES: readonly ((array: Float64Array) => Float64Array | Promise<Float64A
 ];
 
 Deno.test("Arrays keep their contents while pipelines release other arrays of the same size", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const kept = new Map<number, Future<Float64Array>>();
   await Promise.all(PASSES.map(async (pass, line) => {
@@ -43,7 +43,7 @@ Deno.test("Arrays keep their contents while pipelines release other arrays of th
 });
 
 Deno.test("An actor can still use an array that it created and returned", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using actor = await cluster.client.actor((length: number) => {
     const weights = new Float64Array(length).fill(7);
     return { weights: () => weights, zeros: () => new Float64Array(length) };

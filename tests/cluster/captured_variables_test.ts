@@ -17,6 +17,7 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { price, times } from "../support/fixtures/pricing.ts";
 import { LogWatch } from "../support/logs.ts";
 import { WITHOUT_SYS } from "../support/without_sys.ts";
@@ -63,7 +64,7 @@ for (const executor of ["threads", "processes"] as const) {
 }
 
 Deno.test("Outer variables are sent wherever a function is", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   assertEquals(await client.gather(client.map(gross, [4, 8])), [5, 10]);
   assertEquals(Object.values(await client.run(gross, 4)), [5]);
@@ -82,7 +83,7 @@ Deno.test("Outer variables are sent wherever a function is", async () => {
 });
 
 Deno.test("Values are read at each submit, and when a Bag or delayed gets the function", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const client = cluster.client.with({ pure: true });
   let offset = 1;
   const settings = { factor: 10 };
@@ -94,7 +95,7 @@ Deno.test("Values are read at each submit, and when a Bag or delayed gets the fu
 });
 
 Deno.test("A visible write to an outer variable is refused, also in a helper", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   let total = 0;
   const [results, seen, stats] = [[] as number[], new Set<number>(), { rows: { count: 0 } }];
   const record = (x: number) => results.push(x);
@@ -115,7 +116,7 @@ Deno.test("A visible write to an outer variable is refused, also in a helper", a
 });
 
 Deno.test("A task that changes captured data in another way fails, and later tasks get the original", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   for (const length of [2, 50_000]) {
     const rows = Array.from({ length }, (_, id) => ({ id }));
@@ -148,7 +149,7 @@ Deno.test("A task that changes captured data in another way fails, and later tas
 });
 
 Deno.test("A value that can't be sent, or is secret, is refused by its path and not shown", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const app = { token: "s3cret", links: new Map([["s3cret", client]]) };
   const { env } = process;
@@ -190,7 +191,7 @@ Deno.test(
   "Without the permission, constants are rebuilt, and a refusal names the flag",
   WITHOUT_SYS,
   async () => {
-    await using cluster = await startCluster({ nWorkers: 1 });
+    await using cluster = await sharedCluster({ nWorkers: 1 });
     const { client } = cluster;
     const parseFloat = times(Math.random());
     const { message } = assertThrows(

@@ -18,14 +18,14 @@ import {
   remoteModule,
   SerializationError,
 } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 import { runToEnd } from "../support/processes.ts";
 import fileName, { double, price, Till, times, triple } from "../support/fixtures/pricing.ts";
 import { WITHOUT_SYS } from "../support/without_sys.ts";
 
 Deno.test("Closures and imported functions run on workers", WITHOUT_SYS, async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const run = <R>(fn: () => R) => client.submit(fn).result();
 
@@ -148,7 +148,7 @@ Deno.test("closure refuses a class whose prototype has properties that its sourc
 });
 
 Deno.test("A class has the static fields that the program gave it, and is refused with a replaced method", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const define = () =>
     class Tax {

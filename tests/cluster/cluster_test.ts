@@ -10,6 +10,7 @@ import {
   TimeoutError,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 for (const protocol of ["tcp", "tls"] as const) {
   Deno.test(`Client.map and gather compute over ${protocol}`, async () => {
@@ -22,7 +23,7 @@ for (const protocol of ["tcp", "tls"] as const) {
 }
 
 Deno.test("Client.map runs thousands of tasks exactly once each, using all workers", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const inputs = Array.from({ length: 3000 }, (_, i) => i);
   const futures = cluster.client.map((x: number) => x + 1, inputs);
   assertEquals(await cluster.client.gather(futures), inputs.map((x) => x + 1));
@@ -32,7 +33,7 @@ Deno.test("Client.map runs thousands of tasks exactly once each, using all worke
 });
 
 Deno.test("Client.submit replaces Futures in nested arguments by their values", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const [a, b, c] = client.map((x: number) => x * 10, [1, 2, 3]);
   const show = client.submit(
@@ -56,7 +57,7 @@ Deno.test("Client.submit replaces Futures in nested arguments by their values", 
 });
 
 Deno.test("Client.gather preserves the structure of its argument", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const one = client.submit(() => 1);
   const text = client.submit(() => "two");
@@ -65,7 +66,7 @@ Deno.test("Client.gather preserves the structure of its argument", async () => {
 });
 
 Deno.test("Results round-trip exactly: structured clone types, typed arrays, large buffers", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const value = {
     map: new Map<unknown, unknown>([[1, new Set(["x"])]]),
@@ -85,7 +86,7 @@ Deno.test("Results round-trip exactly: structured clone types, typed arrays, lar
 });
 
 Deno.test("A result goes from worker to worker, not through the client", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const parts = client.map((i: number) => new Float64Array(50_000).fill(i), [1, 2, 3, 4]);
   const sum = client.submit(
@@ -96,7 +97,7 @@ Deno.test("A result goes from worker to worker, not through the client", async (
 });
 
 Deno.test("A failed task rejects with its class, message, stack and cause, and so do its dependents", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const failed = client.submit((n: number): number => {
     throw new RangeError(`bad ${n}`, { cause: new TypeError("below") });
@@ -113,7 +114,7 @@ Deno.test("A failed task rejects with its class, message, stack and cause, and s
 });
 
 Deno.test("An async task is awaited, also when it rejects", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   assertEquals(await client.submit((x: number) => Promise.resolve(x + 1), 1).result(), 2);
   await assertRejects(
@@ -124,7 +125,7 @@ Deno.test("An async task is awaited, also when it rejects", async () => {
 });
 
 Deno.test("A task whose result can't be serialized fails alone, and the error gives the path of the value", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const failing = client.submit(() => ({ rows: [{ callback: () => 1 }] }) as unknown);
   await assertRejects(() => failing.result(), TaskError, "rows[0].callback");
@@ -132,7 +133,7 @@ Deno.test("A task whose result can't be serialized fails alone, and the error gi
 });
 
 Deno.test("Client.submit reports what can't be serialized before it sends anything", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const outside = new WeakSet([client]);
   let error: unknown;
@@ -169,7 +170,7 @@ Deno.test("Releasing Futures frees the results on the workers", async () => {
 });
 
 Deno.test("A second client shares nothing with the first, and closing it releases only its own results", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const other = await cluster.connect();
   const mine = cluster.client.submit((x: number) => x, 1);
   const theirs = other.submit((x: number) => x, 2);
@@ -256,7 +257,7 @@ Deno.test("Worker.start rejects a name that is already in use", async () => {
 });
 
 Deno.test("Tasks that log, call the console and use timers do not harm the worker", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const slow = client.submit(async (ms: number) => {
     await new Promise((resolve) => setTimeout(resolve, ms));

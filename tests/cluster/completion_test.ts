@@ -10,6 +10,7 @@ import {
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 /** Counts its calls by name in its thread. */
 const failsFirst = (name: string): number => {
@@ -37,7 +38,7 @@ Deno.test("asCompleted yields in order of completion, including failed Futures",
 });
 
 Deno.test("asCompleted yields a Future as often as it was given, and nothing for an empty list", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const future = cluster.client.submit(() => 1);
   assertEquals((await Array.fromAsync(asCompleted([future, future]))).length, 2);
   assertEquals((await Array.fromAsync(asCompleted([future, future]))).length, 2);
@@ -67,7 +68,7 @@ Deno.test("asCompleted can time out or be aborted", async () => {
 });
 
 Deno.test("wait returns when all Futures have finished, or when the first one has", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const fine = client.submit(() => 1);
   const failing = client.submit((x: number): number => {
@@ -165,7 +166,7 @@ Deno.test("Future.cancel keeps the task for other clients, unless force is set",
 });
 
 Deno.test("Future.retry reruns a failed task, also when called on a dependent", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failed = client.submit(failsFirst, "a");
   await assertRejects(() => failed.result(), TaskError, "first try");
@@ -181,7 +182,7 @@ Deno.test("Future.retry reruns a failed task, also when called on a dependent", 
 });
 
 Deno.test("Future.retry restores the Future's status if the scheduler does not rerun the task", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failed = client.submit((): number => {
     throw new Error("always");
@@ -192,7 +193,7 @@ Deno.test("Future.retry restores the Future's status if the scheduler does not r
 });
 
 Deno.test("Future.addDoneCallback fires when the task finishes, or soon if it has already finished", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const future = client.submit(() => 1);
   const { promise, resolve } = Promise.withResolvers<Future<number>>();
@@ -215,7 +216,7 @@ Deno.test("Client.cancel and Client.retry refuse Futures of another client", asy
 });
 
 Deno.test("Client.nthreads, hasWhat and processing report on each worker", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, nthreads: 2 });
+  await using cluster = await sharedCluster({ nWorkers: 1, nthreads: 2 });
   const { client } = cluster;
   const [worker] = cluster.workers;
   const address = worker?.address ?? "";
@@ -233,7 +234,7 @@ Deno.test("Client.nthreads, hasWhat and processing report on each worker", async
 });
 
 Deno.test("asCompleted.batches yields all Futures that finished since the last batch, including ones added later", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const early = client.map((x: number) => x, [1, 2, 3]);
   await wait(early);

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
 import { CancelledError, Client, delayed, DistributedError, wait } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const inc = delayed((x: number) => x + 1);
 const add = delayed((a: number, b: number) => a + b);
@@ -13,7 +13,7 @@ type Calls = { calls?: number };
 const count = () => (globalThis as Calls).calls = ((globalThis as Calls).calls ?? 0) + 1;
 
 Deno.test("Graphs of delayed tasks", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
 
   await t.step("compute runs a graph, and keeps only the requested results", async () => {
@@ -101,7 +101,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
 });
 
 Deno.test("compute rejects different calls with the same key", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const load = delayed((x: number) => x + 1, { key: "load" });
   for (const graph of [[load(1), load(2)], load(load(1))]) {
@@ -111,7 +111,7 @@ Deno.test("compute rejects different calls with the same key", async () => {
 });
 
 Deno.test("compute runs a task again that was cancelled with its input", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const first = sum([1, 2]);
   const second = inc(first);

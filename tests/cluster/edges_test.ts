@@ -9,11 +9,12 @@ import {
   TimeoutError,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const sum = (a: Float64Array) => a.reduce((x, y) => x + y, 0);
 
 Deno.test("Client.submit and scatter snapshot buffers at call time, so the caller may reuse them", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const buffer = new Float64Array(10_000);
   const sums = [1, 2, 3].map((value) => client.submit(sum, buffer.fill(value)));
@@ -25,7 +26,7 @@ Deno.test("Client.submit and scatter snapshot buffers at call time, so the calle
 });
 
 Deno.test("Future.result rejects if the Future is released before a large result was fetched", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const future = cluster.client.submit((n: number) => new Uint8Array(n), 100_000);
   await future.exception();
   const waiting = future.result();
@@ -34,7 +35,7 @@ Deno.test("Future.result rejects if the Future is released before a large result
 });
 
 Deno.test("Client.gather returns a separate value for each occurrence of a Future, and resolves Sets and iterators", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const large = client.submit(() => new Uint8Array(100_000));
   const [x, y] = await client.gather([large, large]);
@@ -67,7 +68,7 @@ Deno.test("Client.submit rejects a released Future, and one from another schedul
 });
 
 Deno.test("Future.addDoneCallback survives an async callback that rejects", async () => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const future = cluster.client.submit(() => 1);
   const called = Promise.withResolvers<void>();
   future.addDoneCallback(async (done) => {

@@ -12,6 +12,7 @@ import * as fc from "fast-check";
 import { Client, Config, currentTask, type Delayed, delayed, readOnly, TaskError } from "../../mod.ts";
 import { remoteModule, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 
 const FUSED = { fuse: true };
@@ -160,7 +161,7 @@ Deno.test("Fused chains", async (t) => {
 });
 
 Deno.test("A fused chain continues after an actor call, whichever task ran before it", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using actor = await client.actor(() => ({ one: () => 1 }));
   const fail = () => new Promise(() => setTimeout(() => Promise.reject(new Error("stray")), 200));

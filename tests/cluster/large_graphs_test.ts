@@ -10,10 +10,10 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Scheduler, Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/send_recv.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 Deno.test("A graph that is sent in several parts is computed, and each task gets the right inputs", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const numbers = Array.from({ length: 2500 }, (_, i) => i);
   const once = client.map((x: number) => x + 1, numbers);

@@ -1,9 +1,10 @@
 import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
 import { CancelledError, TaskError, type TaskOptions } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 Deno.test("Client.submit computes the same pure function with the same arguments once, under one key", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const other = await cluster.connect();
   const random = (x: number) => x + Math.random();
@@ -25,7 +26,7 @@ Deno.test("Client.submit computes the same pure function with the same arguments
 });
 
 Deno.test("Client.with supports impure keys, explicit keys, and key prefixes", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
   const impure = client.with({ pure: false });
@@ -43,7 +44,7 @@ Deno.test("Client.with supports impure keys, explicit keys, and key prefixes", a
 });
 
 Deno.test("Client.with restricts tasks to the given workers, by name or address", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client, workers } = cluster;
   const [first, second] = workers;
   assert(first !== undefined && second !== undefined);
@@ -59,7 +60,7 @@ Deno.test("Client.with restricts tasks to the given workers, by name or address"
 });
 
 Deno.test("Client.with retries a failing task up to the given number of retries", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const flaky = (name: string, fails: number): number => {
     const counts = globalThis as unknown as Record<string, number>;

@@ -8,11 +8,12 @@ import { functionBody } from "../../client/functions/function_source.ts";
 import { closure, delayed, FunctionSourceError, readOnly } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const textOf = (fn: () => unknown) => new TextDecoder().decode(functionBody(fn).body);
 
 Deno.test("Only the properties that a function reads are sent, and its result is the same", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const password = ["s3", "cret"].join("");
   const config = {
     rate: 3,
@@ -87,7 +88,7 @@ type Order = typeof orders[number];
 const isOpen = (order: Order) => order.status === Status.Open;
 
 Deno.test("An object that is in an argument and in an outer variable is one object in the task", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const many = [...orders, ...Array.from({ length: 2000 }, () => ({ status: Status.Closed }))];
   const [weights, open] = [new Map(orders.map((order, i) => [order, i + 5])), new Set([Status.Open])];
@@ -132,7 +133,7 @@ Deno.test("An object that is in an argument and in an outer variable is one obje
 });
 
 Deno.test("A task fails if an argument that is also an outer variable changes, in it or before it", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const config = { rate: 3, note: "" };
   const set = (own: typeof config, key: string) => (Reflect.set(own, key, 5), config.rate);
@@ -144,7 +145,7 @@ Deno.test("A task fails if an argument that is also an outer variable changes, i
 });
 
 Deno.test("A Bag refuses to compare rows with the objects of outer variables", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const bag = from(cluster.client, orders);
   const comparing = [
     isOpen,
@@ -159,7 +160,7 @@ Deno.test("A Bag refuses to compare rows with the objects of outer variables", a
 });
 
 Deno.test("The closures of a loop have one body, which has their large constant", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const table = new Float64Array(10_000).map((_, i) => 2 * i);
   const rows = [0, 1, 2, 3].map((id) => ({ id, tags: [`row ${id}`] }));
   const loops = [
@@ -200,7 +201,7 @@ type WithSettings = { appSettings?: { rate: number }; appCache?: { calls: number
 
 Deno.test("A global that the program has added is an outer variable, unless it is a cache of tasks", async () => {
   await (await TestCluster.start({ nWorkers: 1 }))[Symbol.asyncDispose](); // which shares globals until then
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const rate = () => (globalThis as WithSettings).appSettings?.rate ?? 1;
   assertEquals(await client.submit(rate).result(), 1);
@@ -228,7 +229,7 @@ Deno.test("A global that the program has added is an outer variable, unless it i
 });
 
 Deno.test("A function that names a global which the program has replaced is refused", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const encode = () => btoa("a");
   assertEquals(await client.submit(encode).result(), "YQ==");

@@ -6,7 +6,7 @@ import { decodeError, encodeError } from "../../protocol/values/errors/remote_er
 import { deserializeValue, serializeValue } from "../../protocol/values/serialize.ts";
 import * as security from "../../security/mod.ts";
 import * as testing from "../../testing.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { taskError } from "../../client/futures/task_error.ts";
 
 const ADDRESS = "tls://h:1" as Address;
@@ -68,7 +68,7 @@ Deno.test("A TaskError that a task rethrows gets the client's error class of the
 });
 
 Deno.test("FunctionSourceError and CancelledError keep their class when they pass through a worker", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refused = await client.submit(async () => {
     let local = 1;

@@ -5,10 +5,11 @@
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { delayed, FunctionSourceError, LocalCluster, readOnly, remoteModule } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { WITHOUT_SYS } from "../support/without_sys.ts";
 
 Deno.test("A task gets two values for two Futures with the same key, and one value for a repeated Future", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const count = (line: string) => ({ words: line.split(" ").length });
   const merge = (parts: { words: number }[]) =>
@@ -45,7 +46,7 @@ Deno.test("Methods that a library adds to a built-in can't modify a stored resul
   };
   for (const [name, [addition, use]] of Object.entries(additions)) {
     await t.step(name, async () => {
-      await using cluster = await startCluster({ nWorkers: 1 });
+      await using cluster = await sharedCluster({ nWorkers: 1 });
       const client = cluster.client.with({ pure: false });
       await client.submit((0, eval)(`() => { function double() { return this[0] *= 2 } ${addition} }`))
         .result();
@@ -72,7 +73,7 @@ Deno.test("An incorrect readOnly mark can't modify a stored result through anoth
 });
 
 Deno.test("An input whose `length` is a buffer is not shared", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const client = cluster.client.with({ pure: false });
   const odd = await cluster.client.scatter({ length: new ArrayBuffer(5000) });
   const count = (given: { length: ArrayBuffer }) => {
@@ -83,7 +84,7 @@ Deno.test("An input whose `length` is a buffer is not shared", async () => {
 });
 
 Deno.test("An array that a task leaks in its thread is never overwritten with a later task's data", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const client = cluster.client.with({ pure: false });
   const counts = (word: string) => {
     const byWord: Record<string, { counts?: Float64Array }> = {};
@@ -114,7 +115,7 @@ Deno.test("A fused step receives a non-serializable value unchanged, at any size
 const AT_TOP_LEVEL = Math.random();
 
 Deno.test("A function that would behave differently on a worker is rejected", WITHOUT_SYS, async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refusedName = (fn: () => unknown) =>
     assertThrows(() => client.submit(fn), FunctionSourceError).variable;

@@ -11,13 +11,13 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { remoteModule, TaskError } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { runToEnd } from "../support/processes.ts";
 
 const URL_OF_TASKS = import.meta.resolve("../support/fixtures/tasks.ts");
 
 Deno.test("remoteModule: workers import the module, and its functions can use its top-level declarations", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
   const pure = client.with({ pure: true });
@@ -32,7 +32,7 @@ Deno.test("remoteModule: workers import the module, and its functions can use it
 });
 
 Deno.test("remoteModule accepts data: URLs and npm: packages", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const twice = remoteModule<{ twice: (x: number) => number }>(
     "data:text/javascript,export const twice = (x) => 2 * x;",
@@ -43,7 +43,7 @@ Deno.test("remoteModule accepts data: URLs and npm: packages", async () => {
 });
 
 Deno.test("remoteModule: a failed import or a missing export fails the task with the reason", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const tasks = remoteModule<{ missing: () => void; number: () => void }>(URL_OF_TASKS);
   await assertRejects(() => client.submit(tasks.missing).result(), TaskError, "exports nothing of that name");
@@ -97,7 +97,7 @@ type Tasks = { answer: (x: number) => string; calls: (x: number) => number };
 
 Deno.test("remoteModule: after a change of an imported module, all workers run the new version", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const before = remoteModule<Tasks>(modules.url);
   const twenty = Array.from({ length: 20 }, (_, i) => i);
@@ -124,7 +124,7 @@ Deno.test("remoteModule: a CommonJS module is also loaded in the job's version",
     'import common from "./common.cjs";\nexport const version = () => common.version;\n',
   );
   await Deno.writeTextFile(new URL("common.cjs", url), 'module.exports = require("./inner.cjs");\n');
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const seen: string[] = [];
   for (const version of ["a", "b", "a", "c"]) {
     await Deno.writeTextFile(new URL("inner.cjs", url), `exports.version = "${version}";\n`);
@@ -142,7 +142,7 @@ Deno.test("remoteModule: a JSON file that a CommonJS module requires is loaded i
     'import data from "./common.cjs";\nexport const version = () => data.version;\n',
   );
   await Deno.writeTextFile(new URL("common.cjs", url), 'module.exports = require("./data.json");\n');
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   for (const version of ["a", "b"]) {
     await Deno.writeTextFile(new URL("data.json", url), JSON.stringify({ version }));
     const module = remoteModule<{ version(): string }>(url.href);
@@ -181,7 +181,7 @@ const require = createRequire(import.meta.url), load = () => require("./${data}"
 }
 
 Deno.test("remoteModule: a lazily required file is loaded in the version of the job that requires it", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const run = (fn: () => unknown) => cluster.client.with({ pure: false }).submit(fn).result();
   for (const name of ["common.js", "created.js"]) {
     await t.step(`${name}: after a change was undone`, async () => {
@@ -232,7 +232,7 @@ const require = createRequire(import.meta.url);
 export const get = () => (Object.freeze(Error), require("./data.json"));`,
   );
   await Deno.writeTextFile(new URL("data.json", url), "1");
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { get } = remoteModule<{ get(): number }>(url.href);
   await assertRejects(() => cluster.client.submit(get).result(), TaskError, "has frozen or replaced Error");
 });
@@ -243,14 +243,14 @@ Deno.test("remoteModule: a required native addon is not treated as JavaScript", 
   await Deno.writeTextFile(url, 'import load from "./load.cjs";\nexport const run = () => load();\n');
   await Deno.writeTextFile(new URL("load.cjs", url), 'module.exports = () => require("./a.node");\n');
   await Deno.writeTextFile(new URL("a.node", url), 'module.exports = "it ran as JavaScript";\n');
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { run } = remoteModule<{ run(): string }>(url.href);
   await assertRejects(() => cluster.client.submit(run).result(), Error, "a.node");
 });
 
 Deno.test("remoteModule: after a file is deleted, tasks fail instead of running an earlier version", async () => {
   await using modules = await makeModules("");
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const answer = () => cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result();
   for (const version of ["v1 ", "v2 "]) {
     modules.write(`export const version = "${version}";`);
@@ -287,7 +287,7 @@ remoteModule("${modules.url}");`,
 
 Deno.test("remoteModule: a worker rejects a module version that it does not have, and does not cache a fixed error", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const seen = remoteModule<Tasks>(modules.url);
   modules.write("export const version: string = ;");
@@ -306,7 +306,7 @@ Deno.test("remoteModule: workers import packages in the version of the program's
   await Deno.writeTextFile(`${folder}/deno.lock`, '{ "specifiers": { "npm:acorn@7": "8.19.2" } }');
   const tasks = remoteModule<{ found: () => string }>(`file://${folder}/tasks.js`, { upload: true });
   await Deno.remove(folder, { recursive: true }); // else Deno notes the range in the lock file of the tests
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   assertEquals(await cluster.client.submit(tasks.found).result(), "8.19.2");
 });
 
@@ -360,7 +360,7 @@ console.log(await client.submit(version).result().catch((error) => error.message
 
 Deno.test("remoteModule: an error in an imported module is reported with its location", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const mistakes: readonly (readonly [text: string, reason: RegExp])[] = [
     ["export const version: string = ;", /(?:Expression expected|Unexpected token)[^]*helper\.ts:1:32/],
@@ -381,7 +381,7 @@ Deno.test("remoteModule: an error in an imported module is reported with its loc
 });
 
 Deno.test("remoteModule: workers import WebAssembly with its dependencies, before and after other modules", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const folder = await Deno.makeTempDir({ prefix: "remote-module-" });
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
@@ -434,7 +434,7 @@ Deno.test("remoteModule with upload names the file that contains an error", asyn
 });
 
 Deno.test("remoteModule with upload: workers need no local files, and a changed module is a new version", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const results: unknown[] = [];
   for (const version of ["one", "two"]) {
@@ -448,7 +448,7 @@ Deno.test("remoteModule with upload: workers need no local files, and a changed 
 });
 
 Deno.test("remoteModule with upload: uploaded sources work before and after a job that uploaded none", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using modules = await makeModules('export const version: string = "late";');
   const write = (name: string, text: string) => Deno.writeTextFileSync(new URL(name, modules.url), text);
   write("tasks.ts", 'export const now = () => 0, late = async () => (await import("./helper.ts")).version;');
@@ -465,7 +465,7 @@ Deno.test("remoteModule with upload: uploaded sources work before and after a jo
 });
 
 Deno.test("remoteModule with upload: workers need no local copy of a package in node_modules", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using modules = await makeModules("");
   const folder = new URL("node_modules/library/", modules.url);
   for (const version of [1, 2]) {
@@ -479,7 +479,7 @@ Deno.test("remoteModule with upload: workers need no local copy of a package in 
 });
 
 Deno.test("remoteModule: a worker that lacks a file suggests the upload option", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using modules = await makeModules('export const version: string = "";');
   const { answer } = remoteModule<Tasks>(modules.url);
   await Deno.remove(new URL("helper.ts", modules.url));
@@ -488,7 +488,7 @@ Deno.test("remoteModule: a worker that lacks a file suggests the upload option",
 });
 
 Deno.test("remoteModule with upload: errors give the line in the source file", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   await using modules = await makeModules(
     "export type Text = string;\nexport const version: Text = (undefined as any).x;",
   );
@@ -505,7 +505,7 @@ Deno.test("remoteModule refuses to upload anything but a readable file", () => {
 });
 
 Deno.test("A function that imports a specifier that its worker can't resolve fails with advice", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const future = cluster.client.submit(async (name: string) => await import(name), "no-such-name");
   const { message } = await assertRejects(() => future.result(), Error);
   assertMatch(message, /^Module "no-such-name" not found: .* Import "npm:no-such-name" or a URL/);
@@ -527,7 +527,7 @@ Deno.test("remoteModule: a package can require an ES module that has imports, as
   for (const [name, text] of Object.entries(files)) {
     await Deno.writeTextFile(new URL(name, modules.url), text);
   }
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   assertEquals(await cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result(), "v1 true");
   modules.write('export const version = "v2 ";');
   const { answer } = remoteModule<Tasks>(modules.url);
@@ -548,7 +548,7 @@ module.exports = typeof constant + require("./outer.mjs").space;`,
   for (const [name, text] of Object.entries(files)) {
     await Deno.writeTextFile(new URL(name, modules.url), text);
   }
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   assertEquals(
     await cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result(),
     "function true",
@@ -567,7 +567,7 @@ globalThis.callback = () => import("./helper.ts");
 export const version = async () => (await require("./calls.cjs")).version;
 export const kind = (path) => typeof require(path).constant;`,
   );
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { version, kind } = remoteModule<{ version(): string; kind(path: string): string }>(url);
   assertEquals(
     await cluster.client.submit(kind, fileURLToPath(import.meta.resolve("fast-check"))).result(),

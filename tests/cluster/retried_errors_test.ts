@@ -2,10 +2,10 @@
 
 import { assertEquals } from "@std/assert";
 import type { RetryPolicy, TaskError } from "../../mod.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 Deno.test("A retry policy matches errors by instanceof against its classes", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const attempts = async (errors: NonNullable<RetryPolicy["errors"]>, fails: () => void) => {
     const retrying = cluster.client.with({ retries: { times: 1, delay: 0, errors }, pure: false });
     return (await retrying.submit(fails).exception() as TaskError).remoteTask.attempt;

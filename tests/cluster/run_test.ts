@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { fireAndForget, RunError, TimeoutError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const exists = (path: string) => {
   try {
@@ -26,7 +27,7 @@ const waitFor = async (gate: string, mark?: string) => {
 };
 
 Deno.test("run calls a function on each worker, even a busy one, and reports errors per worker", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client, workers } = cluster;
   const folder = await Deno.makeTempDir();
   const busy = client.map(waitFor, [`${folder}/a`, `${folder}/a`, `${folder}/a`]);
@@ -55,7 +56,7 @@ Deno.test("run calls a function on each worker, even a busy one, and reports err
 });
 
 Deno.test("run times out, and rejects unsupported options", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const endless = () => new Promise(() => {});
   await assertRejects(() => client.with({ timeout: 50 }).run(endless), TimeoutError, "after 50 ms");

@@ -11,13 +11,14 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { call } from "../../comm/rpc/send_recv.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 async function holdersOf(client: Client, future: Future<unknown>): Promise<string[]> {
   return Object.values(await client.whoHas([future])).flat();
 }
 
 Deno.test("Client.scatter stores a value on a worker for tasks to use", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const data = await client.scatter(new Float64Array([1, 2, 3.5]));
   assertEquals([data.status, (await holdersOf(client, data)).length], ["finished", 1]);
@@ -74,7 +75,7 @@ Deno.test("Client.scatter copies only values that contain the caller's buffers",
 });
 
 Deno.test("Client.scatter of an equal value gives the same key, and sends it once", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const other = await cluster.connect();
   const first = await client.scatter([1, 2]);
@@ -139,7 +140,7 @@ Deno.test("Client.scatter: losing a value cancels its Future and its dependents"
 });
 
 Deno.test("Client.scatter frees the value when its last Future is released", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const data = await client.scatter(new Uint8Array(100));
   const size = client.submit((bytes: Uint8Array) => bytes.length, data);
@@ -153,7 +154,7 @@ Deno.test("Client.scatter frees the value when its last Future is released", asy
 });
 
 Deno.test("Client.scatter goes through the scheduler if no worker is reachable", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client, scheduler } = cluster;
   const session = await Session.open(
     scheduler.address,
@@ -269,7 +270,7 @@ Deno.test("Client.scatter sends an equal value once for concurrent calls with th
 });
 
 Deno.test("Scattering many values and running tasks leaves nothing behind once everything is released", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const data = await Promise.all(Array.from({ length: 20 }, (_, i) => client.scatter({ i })));
   const sums = client.map((a: { i: number }, b: { i: number }) => a.i + b.i, data, data.toReversed());
@@ -299,7 +300,7 @@ Deno.test("scatter's error names the requested workers that never joined", async
 });
 
 Deno.test("Client.scatter rejects if its signal is already aborted, even if the cluster has the value", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const known = await client.scatter([1, 2, 3]);
   const signal = AbortSignal.abort(new RangeError("enough"));

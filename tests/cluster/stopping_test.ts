@@ -2,6 +2,7 @@
 import { assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
 import { Config, currentTask, remoteModule, TaskError, TaskTimeoutError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { EndlessTasks, loops } from "../support/worker/endless_tasks.ts";
 import { LogWatch } from "../support/logs.ts";
 
@@ -29,7 +30,7 @@ Deno.test("Client.with({ timeout }) fails a slow task with a timeout error, and 
 });
 
 Deno.test("Client.with({ timeout }) does not count the time that a task spends queued", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const inc = async (x: number) => {
     await new Promise((resolve) => setTimeout(resolve, 20));
     return x + 1;

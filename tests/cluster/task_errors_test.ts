@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import { DistributedError, readOnly, registerErrorClass, TaskError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { fail, failTwice } from "../support/fixtures/failing.js";
 
 class OutOfStock extends Error {}
@@ -42,7 +43,7 @@ Deno.test("A task's error is an instance of the remote error's class, if the cli
 });
 
 Deno.test("A task's error keeps its code, own fields, causes and errors, and any thrown value is readable", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const error = await client.submit(() => {
     const cause = Object.assign(new TypeError("inner"), { code: "EINNER" });
@@ -82,7 +83,7 @@ Deno.test("A task's error keeps its code, own fields, causes and errors, and any
 });
 
 Deno.test("A task's error names the task that raised it, its worker, and the dependency path to the requested task", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const root = client.with({ retries: 2 }).submit(() => JSON.parse("{"));
   const middle = client.submit((x: unknown) => x, root);
@@ -95,7 +96,7 @@ Deno.test("A task's error names the task that raised it, its worker, and the dep
 });
 
 Deno.test("A task's error keeps its own key, path, worker and attempt fields; remoteTask holds those of the task", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const own = { key: "user", path: "/file", worker: null, attempt: 0 };
   const root = client.submit((fields: object) => Promise.reject(Object.assign(new Error("m"), fields)), own);
@@ -113,7 +114,7 @@ Deno.test("A task's error keeps its own key, path, worker and attempt fields; re
 });
 
 Deno.test("A task's stack trace has the source lines of user code, and no frames of this package", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const frames = async (fn: (...args: never[]) => unknown, ...args: never[]) => {
     const future = client.submit(fn, ...args as never);
@@ -154,7 +155,7 @@ Deno.test("A task's stack trace has the source lines of user code, and no frames
 });
 
 Deno.test("A task's stack trace gives no line if two modules submit the same function source", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const twinA = await import("../support/fixtures/twin_a.js");
   const twinB = await import("../support/fixtures/twin_b.js");
   const stackOf = async ({ job }: typeof twinA, row: object): Promise<string> =>
@@ -164,7 +165,7 @@ Deno.test("A task's stack trace gives no line if two modules submit the same fun
 });
 
 Deno.test("An error that a task returns, instead of throwing it, has no frame of this package", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const settled = await cluster.client.submit(() => Promise.allSettled([Promise.reject(new Error("no"))]))
     .result();
   const [{ reason }] = settled as unknown as [{ reason: Error }];

@@ -4,6 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Actor, DistributedError, SchedulerClosed, TaskError, workerClient } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 class Sink {
   readonly #rows: number[] = [];
@@ -41,7 +42,7 @@ async function assertLost(closing: Promise<void>, pattern: RegExp) {
 }
 
 Deno.test("Client.close lets the program's unawaited actor calls run to their end", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   using kept = await cluster.client.with({ key: "sink" }).actor(Sink);
   const connect = async () => {
     const client = await cluster.connect();

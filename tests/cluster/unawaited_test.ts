@@ -18,6 +18,7 @@ import {
 } from "../../mod.ts";
 import { simulate, SimulationError, TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { programCommand, runToEnd, TestProcess } from "../support/processes.ts";
 
@@ -234,7 +235,7 @@ Deno.test("Client.close and unawaited tasks", async (t) => {
 });
 
 Deno.test("A task waits for its unawaited subtasks without its slot, and fails with them", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   using table = new Table();
   table.open();

@@ -16,6 +16,7 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";
 import { RuledPki } from "../support/pki/authorization_rules.ts";
@@ -32,7 +33,7 @@ const sumTree = async (depth: number, self: string): Promise<number> => {
 };
 
 Deno.test("workerClient lets tasks wait for other tasks on a single-threaded cluster", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inner = await client.submit(async (values: Float64Array) => {
     await using own = await workerClient();
@@ -46,7 +47,7 @@ Deno.test("workerClient lets tasks wait for other tasks on a single-threaded clu
 });
 
 Deno.test("workerClient works in many tasks at once, and in nested tasks", async () => {
-  await using cluster = await startCluster({ nWorkers: 2 });
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const tree = client.submit(sumTree, 3, String(sumTree));
   const many = client.map(async (n: number) => {
@@ -60,7 +61,7 @@ Deno.test("workerClient works in many tasks at once, and in nested tasks", async
 });
 
 Deno.test("workerClient: the error of an inner task has its source line, and names both tasks", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const outer = cluster.client.submit(async () => {
     await using own = await workerClient();
     return await own.submit((n: number) => {
@@ -76,7 +77,7 @@ Deno.test("workerClient: the error of an inner task has its source line, and nam
 });
 
 Deno.test("workerClient accepts an actor class that contains loops and is declared inside the task", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const sum = cluster.client.submit(async () => {
     class Adder {
       add(numbers: readonly number[]) {
@@ -122,7 +123,7 @@ Deno.test("workerClient has the rights of the worker's client certificate, which
 });
 
 Deno.test("workerClient is closed when its task ends, and is not available outside tasks", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const key = await client.submit(async () => {
     const left = await workerClient();

@@ -8,7 +8,7 @@ import { beginOutput, commitOutput, discardOutput } from "../../collections/form
 import { stagedUrl, writePart, writeSingleFile } from "../../collections/formats/write.ts";
 import type { Client } from "../../mod.ts";
 import { type S3Options, Storage } from "../../storage/storage.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder, readRows } from "../support/files/files.ts";
 import { HAS_S3_SERVER, startS3Server } from "../support/servers/s3_server.ts";
 import { VersionedS3 } from "../support/servers/versioned_s3.ts";
@@ -261,7 +261,7 @@ for (const [store, startServer] of Object.entries(SERVERS)) {
     using folder = new Folder();
     Deno.mkdirSync(`${folder.path}/bucket`);
     await using server = await startServer(folder.path);
-    await using cluster = await startCluster({ nWorkers: 1 });
+    await using cluster = await sharedCluster({ nWorkers: 1 });
     const [root, place] = server ? ["s3://bucket", { s3: { endpoint: server.endpoint } }] : [folder.path, {}];
     for (const [i, [name, run]] of Object.entries(CASES).entries()) {
       await t.step(name, () => run(outputAt(cluster.client, `${root}/${i}`, place), cluster.client));

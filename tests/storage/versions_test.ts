@@ -2,13 +2,13 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { from } from "../../bag.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { readRows } from "../support/files/files.ts";
 import { VersionedS3 } from "../support/servers/versioned_s3.ts";
 
 Deno.test("Writers to a bucket with versioning", async (t) => {
   await using bucket = new VersionedS3();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const place = { s3: { endpoint: bucket.endpoint } };
   const bagOf = (...values: (number | null)[]) =>
     from(cluster.client, values.map((n) => ({ n })), { partitions: values.length });

@@ -3,12 +3,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { cpSync } from "node:fs";
 import { from, readCsv } from "../../bag.ts";
-import { startCluster } from "../support/clusters/cluster.ts";
+import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { Folder } from "../support/files/files.ts";
 
 Deno.test("Bags read, add to and replace an output folder of 0.3.0", async () => {
   using folder = new Folder();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const read = (path: string) => readCsv(client, path).map(({ day, v }) => `${day} ${v}`).toArray();
   const write = (path: string, days: string[], overwrite: false | "partitions" = false) =>

@@ -14,7 +14,11 @@ const LOCATION = Symbol.for("Deno.test.location");
 /** Name of the test that fails for a module that can't be imported. */
 const LOADS = "The module loads";
 
+/** For a test that uses `tests/support/clusters/shared_cluster.ts`, whose cluster outlives it. */
+const NO_LEAK_CHECKS = { sanitizeOps: false, sanitizeResources: false };
+
 const plan: GroupPlan = JSON.parse(Deno.env.get(PLAN_VARIABLE) ?? "");
+const register = Deno.test;
 
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
@@ -36,29 +40,35 @@ function toDefinition(args: readonly unknown[]): Deno.TestDefinition {
   return Object.assign({}, ...parts);
 }
 
-/** The tests that have yet to start, in Deno's order. Its hooks are not told which test they run for. */
-const waiting: Omit<Activity, "cpu">[] = [];
-const register = Deno.test;
-
-/** Imports a module, and registers its tests from the one at position `first`. */
-async function load(module: string, first: number): Promise<void> {
+/** Imports a module, and returns its tests. */
+async function load(module: string): Promise<{ module: string; definition: Deno.TestDefinition }[]> {
   const url = pathToFileURL(module).href;
-  let count = 0;
-  const wrapper = (...args: readonly unknown[]): void => {
+  const definitions: Deno.TestDefinition[] = [];
+  const collect = (...args: readonly unknown[]): void => {
     const definition = toDefinition(args);
-    const test = { name: definition.name, index: count++ };
-    if (test.index < first || !(test.name.includes(plan.filter) || test.name === LOADS)) return;
     const frames = new Error().stack?.match(/file:\S+:\d+:\d+/g) ?? [];
-    const fn = (t: Deno.TestContext) => definition.fn(t);
     const location = frames.find((frame) => fileURLToPath(frame).startsWith(fileURLToPath(url)));
-    register({ timeout: plan.timeout, ...definition, fn: Object.assign(fn, { [LOCATION]: location }) });
-    if (definition.ignore !== true) waiting.push({ module, test });
+    const fn = Object.assign((t: Deno.TestContext) => definition.fn(t), { [LOCATION]: location });
+    const leaks = String(definition.fn).includes("sharedCluster(") && NO_LEAK_CHECKS;
+    if (definition.name.includes(plan.filter)) definitions.push({ ...definition, ...leaks, fn });
   };
-  Object.assign(Deno, { test: Object.assign(wrapper, register) });
+  Object.assign(Deno, { test: Object.assign(collect, register) });
   begin({ module });
-  await import(url).catch((error) => wrapper(LOADS, () => Promise.reject(error)));
+  await import(url).catch((error) => definitions.push({ name: LOADS, fn: () => Promise.reject(error) }));
+  return definitions.map((definition) => ({ module, definition }));
 }
 
+const tests = [];
+for (const module of plan.modules) tests.push(...await load(module));
+// What a test without leak checks leaves running would fail a later one that has them.
+const isUnchecked = ({ sanitizeOps }: Deno.TestDefinition): number => Number(sanitizeOps === false);
+tests.sort((a, b) => isUnchecked(a.definition) - isUnchecked(b.definition));
+
+/** The tests that have yet to start. Deno's hooks are not told which test they run for. */
+const waiting: Omit<Activity, "cpu">[] = [];
+for (const [index, { module, definition }] of [...tests.entries()].slice(plan.done)) {
+  register({ timeout: plan.timeout, ...definition });
+  if (definition.ignore !== true) waiting.push({ module, test: { name: definition.name, index } });
+}
 register.beforeEach(() => begin(waiting.shift() ?? {}));
 register.afterAll(() => begin({}));
-for (const [i, module] of plan.modules.entries()) await load(module, i === 0 ? plan.done : 0);

@@ -7,7 +7,7 @@ export const PLAN_VARIABLE = "TEST_GROUP";
 export interface GroupPlan {
   /** Paths of the test modules, absolute or from the checkout's root. */
   readonly modules: readonly string[];
-  /** Number of tests at the start of the first module that an earlier process has run. */
+  /** Number of tests that earlier processes have run. */
   readonly done: number;
   /** Only tests whose name contains this text run. */
   readonly filter: string;
@@ -21,7 +21,7 @@ export interface GroupPlan {
 export interface Activity {
   /** The module that is loaded or tested; absent when all tests have ended. */
   readonly module?: string;
-  /** The test that runs, and its position in the module, from 0. Absent while the module loads. */
+  /** The test that runs, and its position in the group, from 0. Absent while the module loads. */
   readonly test?: { readonly name: string; readonly index: number };
   /** CPU seconds that the process, and its children that have ended, have used so far. */
   readonly cpu: number;

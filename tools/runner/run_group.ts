@@ -107,10 +107,8 @@ export async function runGroup(modules: readonly string[], options: GroupOptions
       `failed: ${module}: ${test?.name ?? "it hangs or crashes while it loads"}`,
       outputFrom(output, test?.name),
     );
-    if (test !== undefined) [remaining, done] = [remaining.slice(remaining.indexOf(module)), test.index + 1];
-    else {
-      [remaining, done] = [remaining.filter((other) => other !== module), module === remaining[0] ? 0 : done];
-    }
+    if (test !== undefined) done = test.index + 1;
+    else remaining = remaining.filter((other) => other !== module);
   }
   return { counts, lines, cpuSeconds };
 }

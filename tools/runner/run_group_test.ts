@@ -58,6 +58,14 @@ Deno.test("runGroup blames a crash on its test, and a module that does not load 
   assertEquals(ran.counts, { passed: 3, failed: 4, skipped: 0 });
 });
 
+Deno.test("runGroup runs a test without leak checks after those that have them", async () => {
+  const leaking = `Deno.test("leaks", { sanitizeOps: false }, () => {
+    setInterval(() => setTimeout(() => {}, 1000), 1);
+  });`;
+  const { counts } = await runTexts({ "a.js": leaking, "b.js": passing("checked") }, { checksLeaks: true });
+  assertEquals(counts, { passed: 2, failed: 0, skipped: 0 });
+});
+
 Deno.test("runGroup names skipped tests and steps, and filters by name", async () => {
   const text = `Deno.test({ name: "one needs IPv6", ignore: true, fn() {} });
     Deno.test("one outer", (t) => t.step({ name: "inner", ignore: true, fn() {} }));

@@ -15,9 +15,8 @@ export function groupsOf(modules: readonly string[], size: number): string[][] {
     modules,
     (path) => path.endsWith(ALONE) ? "alone" : path.startsWith(SIMULATION) ? "simulation" : "others",
   );
-  const count = Math.ceil(others.length / Math.min(size, others.length || 1));
-  // Round-robin, because neighbouring modules tend to be equally slow.
-  const shared = Array.from({ length: count }, (_, group) => others.filter((_, i) => i % count === group));
+  // Neighbours load the same modules, and can share a cluster.
+  const shared = Map.groupBy(others, (_, i) => Math.floor(i / size)).values();
   return [...simulation === undefined ? [] : [simulation], ...shared, ...alone.map((path) => [path])];
 }
 

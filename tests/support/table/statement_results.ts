@@ -9,6 +9,10 @@ import { assertRowsAmong, assertSameRows, type Reference } from "./reference.ts"
 export interface Expected {
   /** Floats are numbers, and all other values are text. */
   readonly rows: readonly Row[];
+  /** The names and types of its columns. */
+  readonly columns: readonly (readonly [name: string, type: string])[];
+  /** Like `assertRows`, for rows that were selected with {@linkcode comparableItems}. */
+  assertComparable(rows: readonly Row[]): Promise<void>;
   /** Asserts that a Table has the same columns and types. */
   assertColumns(table: Table): Promise<void>;
   /** Asserts that a Table has the same rows, in an order that the statement allows. */
@@ -22,8 +26,22 @@ const hasFloats = (type: string) => /\b(DOUBLE|FLOAT)\b/.test(type);
 export async function expectedOf(reference: Reference, statement: string): Promise<Expected> {
   const { columns, rows } = await resultOf(reference, statement);
   const clauses = lastClauses(statement);
+  const assertComparable = async (actual: readonly Row[]) => {
+    try {
+      assertSameRows(actual, rows, { isOrdered: clauses.isOrdered });
+    } catch (error) {
+      if (actual.length !== rows.length || !clauses.mayTie) throw error;
+      let position = -clauses.offset;
+      for (const tied of await tiesOf(reference, clauses, columns.length)) {
+        const ours = actual.slice(Math.max(0, position), Math.max(0, position += tied.length));
+        assertRowsAmong(ours, tied);
+      }
+    }
+  };
   return {
     rows,
+    columns,
+    assertComparable,
     async assertColumns(table) {
       // An object lists names such as "2024" first, so `schema()` can't show their positions.
       const expected = Object.entries(Object.fromEntries(columns));
@@ -34,17 +52,7 @@ export async function expectedOf(reference: Reference, statement: string): Promi
         `c${i}`,
         hasFloats(type) ? column(name) : sql`${column(name)}::varchar`,
       ]);
-      const actual = await table.select(Object.fromEntries(items)).toArray();
-      try {
-        assertSameRows(actual, rows, { isOrdered: clauses.isOrdered });
-      } catch (error) {
-        if (actual.length !== rows.length || !clauses.mayTie) throw error;
-        let position = -clauses.offset;
-        for (const tied of await tiesOf(reference, clauses, columns.length)) {
-          const ours = actual.slice(Math.max(0, position), Math.max(0, position += tied.length));
-          assertRowsAmong(ours, tied);
-        }
-      }
+      await assertComparable(await table.select(Object.fromEntries(items)).toArray());
     },
   };
 }
@@ -54,10 +62,14 @@ async function resultOf(reference: Reference, statement: string) {
   await reference.rows(`create or replace temp table __expected as ${statement}`);
   const columns = (await reference.rows("describe __expected"))
     .map((row) => [row["column_name"], row["column_type"]] as [string, string]);
-  const items = columns.map(([name, type], i) =>
+  return { columns, rows: await reference.rows(`select ${comparableItems(columns)} from __expected`) };
+}
+
+/** Returns the items of a `SELECT` that gives these columns in the form of {@linkcode Expected.rows}. */
+export function comparableItems(columns: Expected["columns"]): string[] {
+  return columns.map(([name, type], i) =>
     `${identifier(name)}${hasFloats(type) ? "" : "::varchar"} as c${i}`
   );
-  return { columns, rows: await reference.rows(`select ${items} from __expected`) };
 }
 
 /** Finds the statement's own `ORDER BY`, and a `LIMIT` and `OFFSET` that are numbers. */

@@ -7,6 +7,7 @@ import { from } from "../../../bag.ts";
 import type { Submitter } from "../../../mod.ts";
 import { fromBag, readCsv, sql } from "../../../table.ts";
 import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { pollUntil } from "../../support/poll.ts";
 import { joinSides, scratchFiles, writeSides } from "../../support/table/large_join.ts";
@@ -97,7 +98,7 @@ Deno.test("A Table resumes from a cache", async () => {
   const calls = folder.file("calls", "");
   for (const name of ["a", "b"]) folder.file(`in/${name}.csv`, `k,n\nx,1\ny,2\n`);
   const run = async (least: number, options: object = { pure: true }) => {
-    await using cluster = await startCluster();
+    await using cluster = await sharedCluster();
     const client: Submitter = cluster.client.with({ cache: `${folder.path}/cache`, ...options });
     const totals = readCsv(client, `${folder.path}/in`, { columns: { k: "string", n: "number" } })
       .derive("n", "number", ["n"], (n: number) => (Deno.writeTextFileSync(calls, ".", { append: true }), n))
@@ -115,7 +116,7 @@ Deno.test("A Table resumes from a cache", async () => {
 });
 
 Deno.test("fromBag hands the failed rows of its Bag to the program", async () => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const failed: unknown[] = [];
   const parsed = from(cluster.client, ['{"n":1}', "{"]).map((text) => JSON.parse(text), {
     onFailedRow: ({ row }) => failed.push(row),

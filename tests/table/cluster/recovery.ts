@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { from } from "../../../bag.ts";
 import { TaskError } from "../../../mod.ts";
 import { fromBag, readCsv, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { startDyingWorkers } from "../../support/clusters/dying_workers.ts";
 
 const IDS = Array.from({ length: 400 }, (_, id) => id);
@@ -106,7 +106,7 @@ Deno.test("A Table whose rows vary", async (t) => {
 });
 
 Deno.test("A Table runs 1,000 steps in a row, and refuses more until it is persisted", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const longer = (table: Table, steps: number) =>
     Array.from({ length: steps }).reduce<Table>((last) => last.withColumns({ x: "x + 1" }), table);
   const first = fromBag(from(cluster.client, [{ x: 0 }, { x: 1 }], { partitions: 2 }), { x: "int32" });

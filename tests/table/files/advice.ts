@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import * as bag from "../../../bag.ts";
 import { fromBag, readCsv, readNdjson, readParquet, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { openReference } from "../../support/table/reference.ts";
 
@@ -14,7 +14,7 @@ async function refusalOf(table: Table): Promise<string> {
 Deno.test("A Table's errors advise what it has", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const write = (name: string, query: string) =>
     reference.rows(`copy (${query}) to '${folder.file(name, "")}'`);

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { announceMemory, taskMemory } from "../../../runtime/memory/task_memory.ts";
 import { query } from "../../../table.ts";
 import { pythonWithDask } from "../../../tools/setup/python.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { cutSplits, Folder, readRows, rowsOfSplits } from "../../support/files/files.ts";
 import { runToEnd } from "../../support/processes.ts";
 import { openReference } from "../../support/table/reference.ts";
@@ -36,7 +36,7 @@ Deno.test("Arrays of fixed size with NULL", async (t) => {
     (await reference.rows(asJson(statement))).map(({ json }) => JSON.parse(json as string));
 
   await t.step("are written by a Table so that pyarrow reads them", async () => {
-    await using cluster = await startCluster({ nWorkers: 1 });
+    await using cluster = await sharedCluster({ nWorkers: 1 });
     const statement = statementOf(60);
     const { files } = await query(cluster.client, statement).writeParquet(`${folder.path}/out`);
     const script = fileURLToPath(new URL("../testdata/read_parquet.py", import.meta.url));

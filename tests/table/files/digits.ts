@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import * as bag from "../../../bag.ts";
 import { fromBag, readCsv, readNdjson, readParquet, sql, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { openReference } from "../../support/table/reference.ts";
 
@@ -38,7 +38,7 @@ async function printed(table: Table): Promise<unknown> {
 Deno.test("A Table keeps the digits of times and decimals", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const expectedOf = async (query: string) => ({
     schema: Object.fromEntries(

@@ -3,14 +3,14 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import * as bag from "../../../bag.ts";
 import { fromBag, readCsv, readNdjson, readParquet } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
 Deno.test("A Table without rows", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const columns = { day: "string", n: "int32" } as const;
   const rows = [{ day: "mon", n: 1 }, { day: "tue", n: 2 }];

@@ -13,6 +13,7 @@ import {
   sql,
 } from "../../../table.ts";
 import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { HAS_S3_SERVER, S3_CREDENTIALS, startS3Server } from "../../support/servers/s3_server.ts";
 import { assertSameAs, assertSameRows, openReference } from "../../support/table/reference.ts";
@@ -26,7 +27,7 @@ async function outcomeOf(source: { toArray(options: bag.JobOptions): Promise<unk
 
 Deno.test("A Table reads CSV as a Bag does", async (t) => {
   using folder = new Folder();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   let files = 0;
   const compare = async (
@@ -142,7 +143,7 @@ Deno.test("A Table reads CSV as a Bag does", async (t) => {
 
 Deno.test("A Table reads NDJSON in the declared types, and rounds nothing", async () => {
   using folder = new Folder();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const columns = { n: "bigint", s: "string?", at: "date?", l: "number[]?", year: "string" } as const;
   const row = { n: 1n, s: null, at: null, l: null, year: "2024" };
   const good = {
@@ -190,7 +191,7 @@ Deno.test("A Table reads NDJSON in the declared types, and rounds nothing", asyn
 
 Deno.test("A Table gives NDJSON the columns of its folders", async (t) => {
   using folder = new Folder();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const read = (path: string) => readNdjson(cluster.client, path, { columns: { n: "int32", year: "int32" } });
 
   await t.step("but a filter finds a row that has its own value", async () => {

@@ -6,7 +6,7 @@ import * as bag from "../../../bag.ts";
 import { tableSourceOf } from "../../../collections/formats/options.ts";
 import { planSplits } from "../../../collections/formats/read.ts";
 import { query, readCsv, readNdjson, sql, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
@@ -41,7 +41,7 @@ function cureIn(message: string): object {
 Deno.test("A Table infers types", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   let files = 0;
   const file = (content: string) => folder.file(`${files++}.txt`, content);

@@ -4,7 +4,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import * as bag from "../../../bag.ts";
 import { fromBag, readParquet } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
@@ -12,7 +12,7 @@ const pathOf = (name: string) => fileURLToPath(new URL(`../testdata/${name}.parq
 
 Deno.test("A Table sees NaN in Parquet, although the statistics leave it out", async (t) => {
   using reference = await openReference();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const values = [1, NaN, 2, 5, NaN, 5, NaN, NaN, NaN, 0, null, 3];
   const rows = values.map((value, id) => `(${id}, ${value === null ? null : `'${value}'`}::double)`);
   await reference.rows(`create table t as from (values ${rows}) v(id, x)`);
@@ -46,7 +46,7 @@ Deno.test("A Table sees NaN in Parquet, although the statistics leave it out", a
 
 Deno.test("A Table refuses decimals of more than 38 digits, which DuckDB would round", async () => {
   using folder = new Folder();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
   const amounts = ["100000000000000000001", "100000000000000000002"];
   const table = readParquet(client, pathOf("wide_decimals"));

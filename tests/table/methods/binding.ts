@@ -3,12 +3,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { from } from "../../../bag.ts";
 import { fromBag } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
 Deno.test("A Table follows DuckDB's binding", async (t) => {
   using reference = await openReference();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await sharedCluster({ nWorkers: 1 });
   const rows = Array.from({ length: 20 }, (_, n) => ({ n }));
   const numbers = fromBag(from(cluster.client, rows, { partitions: 3 }), { n: "int32" });
   await reference.rows("create view numbers as select n::integer as n from range(20) t(n)");

@@ -6,7 +6,7 @@ import { from } from "../../../bag.ts";
 import { fromBag, query, type Row, type Table } from "../../../table.ts";
 import { installDuckDb } from "../../../tools/setup/duckdb.ts";
 import { pythonWithDask } from "../../../tools/setup/python.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { runToEnd } from "../../support/processes.ts";
 import { openReference } from "../../support/table/reference.ts";
@@ -91,7 +91,7 @@ async function readWithPyarrow(streams: readonly Uint8Array[]) {
 
 Deno.test("A Table hands on its columns", async (t) => {
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const rows = Array.from({ length: ROWS }, (_, id) => ({ id }));
   const ids = fromBag(from(client, rows, { partitions: 2 }), { id: "int32" })

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { fromRows, type ParquetType, query, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 
 const INSTANT = Temporal.Instant.from("2026-01-02T03:04:05.000006Z");
 const WIDE = "12345678901234567890.10";
@@ -59,7 +59,7 @@ const INEXACT: readonly (readonly [string, ParquetType])[] = [
 ];
 
 Deno.test("Table.as", async (t) => {
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const declared = (value: string, type: ParquetType) =>
     query(client, `select ${value} as x`).as({ x: type });

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects, assertStringIncludes, assertT
 import { inspect } from "node:util";
 import { query, readCsv, readParquet, type Table } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { loggedBy } from "../../support/table/logged.ts";
 import { assertSameAs, assertSameRows, openReference } from "../../support/table/reference.ts";
@@ -34,7 +34,7 @@ const shown = (table: Table, count?: number) => loggedBy(() => table.show(count)
 Deno.test("A first look at a Table", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   const items = Object.entries({ ...NUMBERS, ...OTHERS }).map(([name, value]) =>
     `${value} as ${quoted(name)}`

@@ -7,7 +7,7 @@ import type { Client, Security } from "../../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { query, readParquet, type Table } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
@@ -28,7 +28,7 @@ type Tables = Record<keyof typeof TABLES, Table>;
 Deno.test("The plan of operators", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   await using pool = new ConnectionPool(await loadCommOptions(cluster.security as Security, "client"));
   using _ = overrideLimits(LIMITS);
   for (const [name, rows] of Object.entries(TABLES)) {

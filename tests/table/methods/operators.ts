@@ -4,14 +4,14 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { from } from "../../../bag.ts";
 import { currentTask, getTaskStream } from "../../../mod.ts";
 import { column, fromBag, readParquet, sql, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
 Deno.test("Table", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
 
   /** Writes the rows of a query as a file with small row groups. It is also a view of the reference. */

@@ -12,7 +12,7 @@ import {
 import { getTaskStream } from "../../../mod.ts";
 import { column, fromRows, query, readParquet, sql, type Table } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import {
   assertRowsAmong,
@@ -28,7 +28,7 @@ const [city, net] = [`"it's ""a.b"""`, '"order"'];
 Deno.test("Table", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
 
   /** Writes the rows of a query as four files. The third has only a row that the Table filters out. */

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { decimal, query, type Sql, sql, type Table } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
 import { gateSample } from "../../../tools/common/commit_sample.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { AWKWARD_STATEMENTS } from "../../support/table/awkward_statements.ts";
 import { writeAwkwardTables } from "../../support/table/awkward_tables.ts";
@@ -14,7 +14,7 @@ import { expectedOf } from "../../support/table/statement_results.ts";
 Deno.test("query", async (t) => {
   using folder = new Folder();
   await writeAwkwardTables(folder.path);
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   using database = await openDatabase(client, folder.path);
   const { a, b } = database.tables as Record<"a" | "b", Table>;

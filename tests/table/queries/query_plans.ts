@@ -6,7 +6,7 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { decimal, query, readParquet, sql } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, assertSameRows, openReference } from "../../support/table/reference.ts";
 
@@ -25,7 +25,7 @@ const TABLES = {
 Deno.test("The plan of a statement", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const { client } = cluster;
   using _ = overrideLimits(LIMITS);
   for (const [name, rows] of Object.entries(TABLES)) {

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
 import { gateSample } from "../../../tools/common/commit_sample.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { openDatabase, TINY } from "../../support/table/database.ts";
 import { tpcBenchmark } from "../../support/table/tpc.ts";
 
@@ -25,7 +25,7 @@ for (const { name, title, count, unsplit } of BENCHMARKS) {
     Deno.test(`query splits ${title}, and gives DuckDB's results, part ${part}`, async (t) => {
       const { folder, queries } = await tpcBenchmark(name);
       assertEquals(queries.size, count);
-      await using cluster = await startCluster();
+      await using cluster = await sharedCluster();
       using database = await openDatabase(cluster.client, folder);
       for (const number of numbers) {
         await t.step(`query ${number}`, async () => {

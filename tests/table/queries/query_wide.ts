@@ -6,7 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Client } from "../../../mod.ts";
 import { query, readCsv, readParquet } from "../../../table.ts";
 import { gateSample } from "../../../tools/common/commit_sample.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { writeAwkwardTables } from "../../support/table/awkward_tables.ts";
 import { openDatabase } from "../../support/table/database.ts";
@@ -32,7 +32,7 @@ const STATEMENTS = {
 Deno.test("query divides a statement with many aggregates or keys, and gives DuckDB's result", async (t) => {
   using folder = new Folder();
   await writeAwkwardTables(folder.path);
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   using database = await openDatabase(cluster.client, folder.path);
   for (const [name, statement] of gateSample(Object.entries(STATEMENTS), 3)) {
     await t.step(name, async () => {

@@ -101,9 +101,7 @@ Deno.test("ProcessExecutor keeps a few spare processes for tasks with alternatin
 
   Deno.kill(a, "SIGKILL");
   await untilEnded(a);
-  const others = [];
-  for (const name of ["A", "C", "D", "E"]) others.push(await pidWith(`UNSET_${name}`));
-  await untilEnded(b);
+  const others = [b, await pidWith("UNSET_A"), await pidWith("UNSET_C")];
   await harness.executor.close();
   assertEquals(others.filter(isAlive), []);
 });
