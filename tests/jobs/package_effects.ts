@@ -129,6 +129,12 @@ Deno.test("An effect is not repeated if a function returns its result, or a cond
   ]);
 });
 
+Deno.test("A package's result is followed through functions that have many callers, without hanging", async () => {
+  const levels = [1, 2, 3, 4].map((i) => `const f${i} = (no) => no ? [${`f${i - 1}(),`.repeat(300)}] : 0;`);
+  const statement = `const f0 = () => shell.pwd(); ${levels.join(" ")} export const all = f4()`;
+  assertEquals(await outcomeOf("shell", statement, "tasks.ts"), { result: true, isIntact: true });
+});
+
 Deno.test("A listener that acts is no setting, and a local call of the task is no change", async () => {
   const cache = 'import Cache from "npm:node-cache@5.1.2"; const cache = new Cache({ checkperiod: 0 });';
   const task = 'export const task = () => cache.has("a");';

@@ -29,8 +29,23 @@ export type Callers = ReadonlyMap<AnyNode, readonly Step[]>;
 const RETURNS_MAX = 4;
 
 /** Follows the result of a call. */
-export function followResult(call: Step, callers: Callers, returns = 0): Destination {
-  const { file, node, runner } = call;
+export function followResult(call: Step, callers: Callers): Destination {
+  // Many paths can lead through one function, so each is asked about once for each number of returns.
+  const known = Array.from({ length: RETURNS_MAX }, () => new Map<AnyNode, Destination | undefined>());
+  const beyond: Beyond = (fn, returns) =>
+    known[returns]?.getOrInsertComputed(fn, () =>
+      callers.get(fn)?.values()
+        .filter((one) => one.runner.main === call.runner.main && isCall(one.node))
+        .map((one) => destinationOf(one, returns + 1, beyond))
+        .find((one) => one.use !== "used" && !one.isPassedOn));
+  return destinationOf(call, 0, beyond);
+}
+
+/** Returns the destination of the first call of `fn` that does not use its result, if there is one. */
+type Beyond = (fn: AnyNode, returns: number) => Destination | undefined;
+
+/** @param returns The number of functions that have returned the result so far. */
+function destinationOf({ file, node, runner }: Step, returns: number, beyond: Beyond): Destination {
   const chained: string[] = [];
   let [isAwaited, isPassedOn] = [false, false];
   const to = (use: Destination["use"]): Destination => ({
@@ -45,11 +60,7 @@ export function followResult(call: Step, callers: Callers, returns = 0): Destina
       return to("dropped");
     }
     // Workers repeat only what statements do.
-    if (runner.kind !== "statement" || returns === RETURNS_MAX) return to("used");
-    const further = callers.get(fn)?.values()
-      .filter((one) => one.runner.main === runner.main && isCall(one.node))
-      .map((one) => followResult(one, callers, returns + 1))
-      .find((one) => one.use !== "used" && !one.isPassedOn);
+    const further = runner.kind === "statement" ? beyond(fn, returns) : undefined;
     if (further === undefined) return to("used");
     return { ...further, use: further.use === "dropped" ? to("dropped").use : further.use, chained };
   };
