@@ -10,7 +10,7 @@ import { ClosedBeforeHandshake } from "./handshake.ts";
 import type { FullConnectionLimits } from "./limits/limits.ts";
 import type { CommOptions } from "./connection_options.ts";
 import { openStreamComm } from "./stream_comm.ts";
-import { clearTimeout, setTimeout } from "../../internal/async/real_time.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
 
 const logger = getLogger("distributed.comm");
 
@@ -18,6 +18,8 @@ const logger = getLogger("distributed.comm");
 export interface AcceptOptions extends CommOptions {
   /** Receives each new comm, and takes ownership of it. Must not throw. */
   readonly onComm: (comm: Comm) => void;
+  /** Replaces the system clock in tests, for the time limit of Dask's handshake. */
+  readonly clock?: Pick<Clock, "timer"> | undefined;
 }
 
 /** Logs a peer that disconnected before the handshake, such as a TCP probe (`tcp_probe.ts`). */
@@ -37,9 +39,9 @@ export async function acceptComm(
   const peerAddress = formatAddress(scheme, remoteAddr.hostname, remoteAddr.port);
   const late = new AbortController();
   const timeoutMs = options.limits.handshakeTimeout;
-  const timer = setTimeout(
-    () => late.abort(new TimeoutError(`no handshake message within ${timeoutMs / 1000} s`)),
+  const cancelTimer = (options.clock ?? systemClock).timer(
     timeoutMs,
+    () => late.abort(new TimeoutError(`no handshake message within ${timeoutMs / 1000} s`)),
   );
   let comm: Comm;
   try {
@@ -61,7 +63,7 @@ export async function acceptComm(
     else refuse(withRefusalHint(error, options), peerAddress);
     return false;
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
   }
   handOver(comm, options);
   return true;

@@ -12,6 +12,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { PYTHON_HANDSHAKE, RawPeer } from "../../tests/support/peers/raw_peer.ts";
 import { SCHEMES, sidesOf, tlsSides } from "../../tests/support/network/comm_pair.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { recordingListener } from "../../tests/support/network/recording_listener.ts";
 import { nodeTls } from "../transport/tls/node_tls.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
@@ -188,15 +189,18 @@ Deno.test("listen sends its handshake without waiting for the peer's, as in Dask
 });
 
 Deno.test("listen drops a peer that sends no handshake in time, and one that stops in the middle", async () => {
-  await using watch = await recordingListener("tcp", { limits: { handshakeTimeout: 50 } });
+  const clock = new ManualClock();
+  await using watch = await recordingListener("tcp", { limits: { handshakeTimeout: 50 }, clock });
   using silent = await RawPeer.dial(watch.address);
   using half = await RawPeer.dial(watch.address);
   await half.send(bytes(32, 0, 0, 0));
+  for (const peer of [silent, half]) await peer.read(); // the listener's handshake
+  assertEquals([...clock.timers.values()], [50, 50]);
+  clock.expire();
   await watch.refused(2);
   for (const refusal of watch.refusals) {
     assert(refusal.includes("no handshake message within 0.05 s"), refusal);
   }
-  await silent.read();
   assertEquals(await silent.read(), undefined);
   await watch.stillServes();
 });
@@ -226,14 +230,20 @@ Deno.test("listen over TLS logs that a peer which disconnects right after TLS ma
   );
 });
 
-Deno.test("listen over TLS drops silent peers in time and serves others meanwhile", async () => {
-  await using watch = await recordingListener("tls", { limits: { handshakeTimeout: 100 } });
+Deno.test("listen over TLS drops a silent peer in time", async () => {
+  await using watch = await recordingListener("tls", { limits: { handshakeTimeout: 50 } });
   const { host, port = 0 } = parseAddress(watch.address);
-  const silent = await Deno.connect({ hostname: host, port });
-  await watch.stillServes();
+  using silent = await Deno.connect({ hostname: host, port });
   await watch.refused(1);
   assertEquals(await silent.read(new Uint8Array(10)).catch(() => null), null);
-  silent.close();
+});
+
+Deno.test("listen over TLS serves others while a peer is silent", async () => {
+  await using watch = await recordingListener("tls", { limits: { handshakeTimeout: 3_600_000 } });
+  const { host, port = 0 } = parseAddress(watch.address);
+  using _silent = await Deno.connect({ hostname: host, port });
+  await watch.stillServes();
+  assertEquals(watch.refusals, []);
 });
 
 Deno.test("connect without TLS to a TLS port says so", async () => {

@@ -17,6 +17,8 @@ import { startCluster } from "../support/clusters/cluster.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { TestProcess } from "../support/processes.ts";
+import { ManualClock } from "../support/manual_clock.ts";
+import { pollUntil } from "../support/poll.ts";
 import { CAN_COUNT, SocketCount } from "../support/network/sockets.ts";
 import { VERSIONS } from "../support/tls/lax_peers.ts";
 import { dialAs, TestListener } from "../support/tls/tls_pair.ts";
@@ -88,9 +90,6 @@ Deno.test("Peers that send their ClientHello byte by byte get the same handshake
     );
   }));
   await sockets.assertSame("slow peers");
-  const stream = await listener.dial(security);
-  await (await listener.streams.next()).close();
-  await stream.close();
 });
 
 /** Links two streams through somebody who can put bytes in between. */
@@ -151,6 +150,7 @@ Deno.test("Bytes injected by a man in the middle close the receiver's connection
 async function commListener(security: Security) {
   const comms: Comm[] = [];
   const refused: string[] = [];
+  const clock = new ManualClock();
   let happened = Promise.withResolvers<void>();
   const wake = () => {
     happened.resolve();
@@ -158,7 +158,8 @@ async function commListener(security: Security) {
   };
   const listener = await listen("tls://127.0.0.1:0", {
     context: await loadTlsContext(security, "scheduler"),
-    limits: { handshakeTimeout: 300, acceptsPerSecond: 1e6 },
+    limits: { handshakeTimeout: 100_000, acceptsPerSecond: 1e6 },
+    clock,
     onComm: (comm) => {
       comms.push(comm);
       wake();
@@ -172,7 +173,7 @@ async function commListener(security: Security) {
   const until = async (holds: () => boolean): Promise<void> => {
     while (!holds()) await happened.promise;
   };
-  return { listener, port, comms, refused, until };
+  return { listener, port, comms, refused, until, clock };
 }
 
 /** With a good certificate: sends `bytes` once TLS is up, and waits until the other side hangs up. */
@@ -202,6 +203,8 @@ async function sendAndWait(
 const words = (...values: (number | bigint)[]) =>
   new Uint8Array(new BigUint64Array(values.map(BigInt)).buffer);
 
+const TOO_LATE = /no handshake message within 100 s/;
+
 /** First messages that are none, and what the log says of them. */
 const FIRST_MESSAGES: readonly (readonly [what: string, bytes: Uint8Array, said: RegExp])[] = [
   [
@@ -217,20 +220,22 @@ const FIRST_MESSAGES: readonly (readonly [what: string, bytes: Uint8Array, said:
   ["a frame of 2^60 bytes", words(16, 1, 2n ** 60n), /does not speak Dask's protocol|too l/],
   ["a frame of a megabyte", words(16, 1, MB), /does not speak Dask's protocol|too l/],
   ["2^62 frames", words(8, 2n ** 62n), /does not speak Dask's protocol|too m/],
-  ["half a frame and then nothing", words(16, 1, 100), /no handshake message within 0\.3 s/],
-  ["nothing", new Uint8Array(), /no handshake message within 0\.3 s/],
+  ["half a frame and then nothing", words(16, 1, 100), TOO_LATE],
+  ["nothing", new Uint8Array(), TOO_LATE],
 ];
 
 Deno.test("Peers with a good certificate and an invalid first message are refused, and leak no sockets or memory", async () => {
   const security = await (await TestCa.make()).security();
-  const { listener, port, comms, refused, until } = await commListener(security);
+  const { listener, port, comms, refused, until, clock } = await commListener(security);
   try {
     const sockets = new SocketCount();
     const before = Deno.memoryUsage().rss;
     for (const [what, bytes, said] of FIRST_MESSAGES) {
       for (const version of VERSIONS) {
         const seen = refused.length;
-        await Promise.all(Array.from({ length: 5 }, () => sendAndWait(port, security, version, bytes)));
+        const peers = Array.from({ length: 5 }, () => sendAndWait(port, security, version, bytes));
+        if (said === TOO_LATE) await pollUntil(() => clock.timers.size === 5).then(() => clock.expire());
+        await Promise.all(peers);
         await until(() => refused.length >= seen + 5);
         for (const reason of refused.slice(seen)) assertMatch(reason, said, what);
       }

@@ -74,7 +74,8 @@ class LocalStages extends Stages {
           views.push(`${name} as not materialized (${await rows})`);
         }
         const table = session.newName();
-        await session.rows(`create temp table ${table} as from (with ${views.join(", ")} ${sql})`);
+        const query = views.length === 0 ? sql : `with ${views.join(", ")} ${sql}`;
+        await session.rows(`create temp table ${table} as from (${query})`);
         return table;
       };
       const parts = end.kind === "divide" ? (bounds as number[]).length - 1 : undefined;
