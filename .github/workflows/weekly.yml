@@ -11,7 +11,7 @@ jobs:
   # The gate, with all cases of the sweeps that it samples for a commit.
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7

@@ -4,7 +4,6 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, Config, TaskTimeoutError, workerClient } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 const SHARING = new Config().with({ "distributed.worker.actor-threads": 0 }, "a test");
 
@@ -86,7 +85,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
 }
 
 Deno.test("workerClient frees its task's slot only once the client has connected", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   const open = async (_: number) => {
     const thread = globalThis as { opening?: number };
     const count = thread.opening = (thread.opening ?? 0) + 1;

@@ -5,7 +5,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";
-import { sharedCluster } from "../support/clusters/shared_cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Keeps the scheduler reading the client's stream for a while. No worker gets these tasks. */
 function fillStream(client: Client): Future<number>[] {
@@ -88,7 +88,7 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
 
 for (const [name, check] of Object.entries(CASES)) {
   Deno.test(`Behind a large graph, ${name}`, async () => {
-    await using cluster = await sharedCluster({ nWorkers: 1 });
+    await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
     await check(cluster.client, await cluster.connect());
   });
 }

@@ -18,7 +18,6 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 import { EndlessTasks } from "../support/worker/endless_tasks.ts";
 import { waitForFile } from "../support/worker/executor_harness.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -55,7 +54,7 @@ Deno.test("Client.close releases the client's leases, and its handles can still 
 });
 
 Deno.test("workerClient releases a task's leases when the task ends", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   await cluster.client.submit(async () => void await (await workerClient()).lock("l").acquire()).result();
   // Less than the time after which the lease would end by itself.
   await using _lease = await cluster.client.lock("l").acquire({ timeout: "20s" });
@@ -125,7 +124,7 @@ Deno.test("Topic.subscribe rejects topics over the client's limit until it unsub
 });
 
 Deno.test("A cancelled task that can't be stopped does not keep its lock", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   await using endless = new EndlessTasks();
   const { client } = cluster;
   const path = endless.path();

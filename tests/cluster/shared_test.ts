@@ -12,7 +12,6 @@ import {
   TimeoutError,
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
-import { sharedCluster } from "../support/clusters/shared_cluster.ts";
 
 Deno.test("Client.lock: one client holds a lock at a time, and the next gets it on release or when the holder leaves", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -82,7 +81,7 @@ Deno.test("Client.event wakes its waiters", async () => {
 });
 
 Deno.test("Client.variable and Client.queue pass plain data and Futures, and keep the Futures alive", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
   const variable = client.variable<Future<number>>("v");
@@ -114,7 +113,7 @@ Deno.test("Client.variable and Client.queue pass plain data and Futures, and kee
 });
 
 Deno.test("Client.multiLock acquires several locks together, or a given number of them", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
   const both = await client.multiLock(["a", "b"]).acquire();

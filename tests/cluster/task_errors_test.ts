@@ -123,7 +123,7 @@ Deno.test("A task's stack trace has the source lines of user code, and no frames
     return lines;
   };
   const here = import.meta.url;
-  assertEquals(await frames(failing, [{ id: 3 }] as never), [`failing (${here}:13:27)`]);
+  assertEquals(await frames(failing, [{ id: 3 }] as never), [`failing (${here}:14:27)`]);
   const js = new URL("../support/fixtures/failing.js", here).href;
   assertEquals(await frames(fail), [`fail (${js}:5:9)`]);
   const unreadable = () => ({

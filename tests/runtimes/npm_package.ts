@@ -8,7 +8,6 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { FLECHETTE } from "../../collections/table/tasks/engine/flechette.ts";
-import { gateSample } from "../../tools/common/commit_sample.ts";
 import { readPage } from "../../tools/docs/manual_pages.ts";
 import { checkoutFiles, readManifest, root } from "../../tools/common/package.ts";
 import { runToEnd, TestProcess } from "../support/processes.ts";
@@ -87,19 +86,17 @@ Deno.test("README.md's first program runs on Node, without jsr: and without a wa
 });
 
 // For this, npm builds the package twice more.
-for (const scheme of gateSample(["git+file"], 5)) {
-  Deno.test("npm installs the package from a git repository", async () => {
-    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
-    for (const args of [["init", "--quiet"], ["add", "."], [...author, "commit", "-qm", "Test"]]) {
-      await mustRun(clone, "git", ...args);
-    }
-    const cwd = await project("git");
-    await mustRun(cwd, "npm", "install", "--no-audit", "--no-fund", `${scheme}://${clone}`);
-    await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
-    const { stdout, stderr } = await runToEnd({ command: [node, "local.js"], cwd, env });
-    assertEquals(stdout, "14\ntls://127.0.0.1\ntrue\n", stderr);
-  });
-}
+Deno.test("npm installs the package from a git repository", async () => {
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  for (const args of [["init", "--quiet"], ["add", "."], [...author, "commit", "-qm", "Test"]]) {
+    await mustRun(clone, "git", ...args);
+  }
+  const cwd = await project("git");
+  await mustRun(cwd, "npm", "install", "--no-audit", "--no-fund", `git+file://${clone}`);
+  await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
+  const { stdout, stderr } = await runToEnd({ command: [node, "local.js"], cwd, env });
+  assertEquals(stdout, "14\ntls://127.0.0.1\ntrue\n", stderr);
+});
 
 Deno.test("A Bag of the npm package reads CSV, and writes and reads Parquet, from Node", async () => {
   await Deno.writeTextFile(`${ofNpm}/sales.csv`, "city,amount\nOslo,1\nOslo,2\n");

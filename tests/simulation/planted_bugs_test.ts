@@ -1,6 +1,7 @@
 import { assert, assertMatch } from "@std/assert";
 import { runSimulation } from "../support/simulation/simulation.ts";
 import { SimulationFailure } from "../../testing/world/world.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { PLANTED_BREAKS } from "../support/simulation/planted/planted_breaks.ts";
 import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted/planted_bugs.ts";
 import { PLANTED_IMPURE_BUGS } from "../support/simulation/planted/planted_impure_bugs.ts";
@@ -30,7 +31,7 @@ const BUGS = [
   PLANTED_SUPERVISOR_BUGS,
 ];
 
-for (const bug of BUGS.flat()) {
+for (const bug of gateSample(BUGS.flat(), 3)) {
   Deno.test(`Simulation finds within ${bug.seeds} seeds that ${bug.name}`, async () => {
     const found = await find(bug);
     assert(found !== undefined, `${bug.seeds} seeds did not find it`);

@@ -81,9 +81,10 @@ Deno.test("Simulation reports the profile with which it failed", async () => {
   assertEquals(parseProfile(/^Again: .* --profile (\S+)$/m.exec(message)?.[1] ?? ""), profile);
 });
 
-for (const { what, options, tested } of gateSample(SERIES, 3)) {
+for (const { what, options, tested } of SERIES) {
   Deno.test(`Simulation finds nothing wrong ${what}`, async () => {
-    for (let seed = 1; seed <= tested; seed++) await runSimulation({ ...options, seed });
+    const seeds = Array.from({ length: tested }, (_, i) => i + 1);
+    for (const seed of gateSample(seeds, 5)) await runSimulation({ ...options, seed });
   });
 }
 

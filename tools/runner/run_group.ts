@@ -57,7 +57,9 @@ async function attempt(modules: readonly string[], done: number, options: GroupO
     await Deno.copyFile(new URL("deno.lock", root), `${folder}/deno.lock`);
     const flags = ["-A", "--no-check", "--fail-fast", `--lock=${folder}/deno.lock`];
     const main = fileURLToPath(new URL("group_main.ts", import.meta.url));
-    const command = [Deno.execPath(), "test", ...flags, ...checksLeaks ? LEAK_CHECKS : [], main] as const;
+    // A module that runs alone is the main module, as under a plain `deno test`.
+    const entry = modules.length === 1 ? ["--preload", main, ...modules] : [main];
+    const command = [Deno.execPath(), "test", ...flags, ...checksLeaks ? LEAK_CHECKS : [], ...entry] as const;
     const { code, output } = await run([...wrapper, ...command], {
       cwd: root,
       env: { ...env, NO_COLOR: "1", PATH: pathWithDeno(), [PLAN_VARIABLE]: JSON.stringify(plan) },

@@ -59,7 +59,7 @@ Deno.test("runGroup blames a crash on its test, and a module that does not load 
 });
 
 Deno.test("runGroup runs a test without leak checks after those that have them", async () => {
-  const leaking = `Deno.test("leaks", { sanitizeOps: false }, () => {
+  const leaking = `Deno.test("leaks", { sanitizeOps: false, sanitizeResources: false }, () => {
     setInterval(() => setTimeout(() => {}, 1000), 1);
   });`;
   const { counts } = await runTexts({ "a.js": leaking, "b.js": passing("checked") }, { checksLeaks: true });

@@ -195,7 +195,7 @@ async function main(args: readonly string[]): Promise<Counts> {
       : await fromRepository(text["tests"], work);
     const known = await knownFailures();
     const named = (await readLines(suite.list)).filter((id) => id.includes(text["only"] ?? ""));
-    const ids = gateSample(named, 6);
+    const ids = gateSample(named, 12);
     const python = await pythonWithDask();
     const ran = await runAll(suite, python, known, ids);
     const { counts, lines } = judge(ran, known);

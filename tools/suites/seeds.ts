@@ -1,13 +1,12 @@
 /**
  * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds`. First come a few seeds
- * that are derived from the hash of the current commit, then the extra seeds of each series. The gate runs a
- * tenth of those.
+ * that are derived from the hash of the current commit, then the extra seeds of each series.
  */
 
 import { SimulationFailure } from "../../testing/world/world.ts";
 import { SERIES, type Series, USUAL } from "../../tests/support/simulation/seeds.ts";
 import { repeatCommand, runSimulation } from "../../tests/support/simulation/simulation.ts";
-import { commitSeed, gateSample } from "../common/commit_sample.ts";
+import { commitSeed } from "../common/commit_sample.ts";
 import { toolFlags } from "../common/flags.ts";
 import { printLine } from "../common/run.ts";
 import { closingLine, none } from "../common/summary.ts";
@@ -49,8 +48,8 @@ if (import.meta.main) {
   }
   for (const series of all) {
     const { tested, last } = series;
-    const seeds = gateSample(Array.from({ length: last - tested }, (_, i) => tested + 1 + i), 10);
-    await check("extra seeds", series, seeds, `${seeds.length} of the seeds ${tested + 1} to ${last}`);
+    const seeds = Array.from({ length: last - tested }, (_, i) => tested + 1 + i);
+    await check("extra seeds", series, seeds, `the seeds ${tested + 1} to ${last}`);
   }
   for (const failure of failures) printLine(failure); // repeated, because CI shows the last lines
   printLine(`\n${closingLine(counts)}`);

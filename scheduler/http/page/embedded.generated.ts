@@ -65,12 +65,10 @@ export class Line {
       axes: [{ show: false }, { show: false }],
       cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
       scales: { y: { range: (_, __, most) => [0, Math.max(most, 1e-9) * 1.05] } },
-      series: [{}, {
-        stroke: () => themed("strong"),
-        width: 1.5,
-        fill: () => themed("tint"),
-        points: { show: false },
-      }],
+      series: [
+        {},
+        { stroke: () => themed("strong"), width: 1.5, fill: () => themed("tint"), points: { show: false } },
+      ],
       hooks: {
         setCursor: [({ cursor: { idx } }) => {
           const [time, value] = [this.#times[idx ?? -1], this.#values[idx ?? -1]];
@@ -396,12 +394,16 @@ function certificateTable({ certificate, ca, issuers, peers }, links) {
       expiry,
     ];
   };
-  return table("List of certificates", ["Certificate", "Role", "Connections", "Days left", "Expires"], [
-    row(certificate, "this scheduler"),
-    ...ca.map((facts) => row(facts, "trusted authority")),
-    ...issuers ? [row(issuers.worker, "issuer of workers"), row(issuers.token, "issuer of tokens")] : [],
-    ...peers.map((facts) => row(facts, "peer")),
-  ]);
+  return table(
+    "List of certificates",
+    ["Certificate", "Role", "Connections", "Days left", "Expires"],
+    [
+      row(certificate, "this scheduler"),
+      ...ca.map((facts) => row(facts, "trusted authority")),
+      ...issuers ? [row(issuers.worker, "issuer of workers"), row(issuers.token, "issuer of tokens")] : [],
+      ...peers.map((facts) => row(facts, "peer")),
+    ],
+  );
 }
 
 /**

@@ -14,7 +14,6 @@
 import { forgedKey } from "../pki/pki.ts";
 import { pythonWithDask } from "../../../tools/setup/python.ts";
 import { printLine } from "../../../tools/common/run.ts";
-import { gateSample } from "../../../tools/common/commit_sample.ts";
 import {
   allCases,
   type Case,
@@ -227,10 +226,9 @@ async function main(args: readonly string[]): Promise<number> {
     words.every((word) => titleOf(one).includes(word))
   );
   const isRest = args.includes("--rest");
-  const chosen = isRest || args.includes("--pairwise")
+  const cases = isRest || args.includes("--pairwise")
     ? [...pairwise(all.filter(isLibrary), isRest ? testedCases() : []), ...all.filter(isProgram)]
     : all;
-  const cases = gateSample(chosen, 3);
   await using matrix = await Matrix.start(python);
   let count = 0;
   const results = await matrix.run(cases, (result) => {

@@ -5,14 +5,14 @@ import type { Submitter } from "../../../client/client.ts";
 import { getTaskStream } from "../../../mod.ts";
 import { query, readParquet, type Table } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
+import { startCluster } from "../../support/clusters/cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { openReference } from "../../support/table/reference.ts";
 
 Deno.test("A Table stores each row of large files once, and fits its partitions to their size", async (t) => {
   using folder = new Folder();
   using reference = await openReference();
-  await using cluster = await sharedCluster();
+  await using cluster = await startCluster();
   const { client } = cluster;
   const path = `${folder.path}/large.parquet`; // three row groups, and 77 MB
   await reference.rows(

@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import { from } from "../../../bag.ts";
 import type { Client } from "../../../mod.ts";
 import { fromBag } from "../../../table.ts";
-import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
+import { startCluster } from "../../support/clusters/cluster.ts";
 
 const ROWS = Array.from({ length: 600 }, (_, id) => ({ id, k: id % 50 }));
 const COUNTS = Array.from({ length: 50 }, (_, k) => ({ k, n: 12 }));
@@ -22,7 +22,7 @@ function countsOf(client: Client, before: number, partitions?: number): Promise<
 }
 
 Deno.test("A Table's tasks", async (t) => {
-  await using cluster = await sharedCluster();
+  await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   /** Returns the number of tasks of a job, besides the one that checks its query. */
   const tasksOf = async (before: number, partitions?: number) => {

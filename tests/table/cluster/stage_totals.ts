@@ -8,11 +8,11 @@ import type { Security } from "../../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { query, readCsv } from "../../../table.ts";
 import { overrideLimits } from "../../../collections/table/graph/limits.ts";
-import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
+import { startCluster } from "../../support/clusters/cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 
 Deno.test("The record of a job counts the stages of its Tables", async (t) => {
-  await using cluster = await sharedCluster();
+  await using cluster = await startCluster();
   await using pool = new ConnectionPool(await loadCommOptions(cluster.security as Security, "client"));
   const recordOf = (job: string) =>
     pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.get_job, { job });

@@ -6,7 +6,8 @@
 
 import * as fc from "fast-check";
 import { readParquet, type Table } from "../../../table.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { gateSample } from "../../../tools/common/commit_sample.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 
@@ -241,7 +242,7 @@ const steps = fc.array(
 
 Deno.test("A Table gives what one DuckDB gives, for random pipelines", async () => {
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const property = fc.asyncProperty(
     files,
     files,
@@ -270,8 +271,9 @@ Deno.test("A Table gives what one DuckDB gives, for random pipelines", async () 
       await assertSameAs(table, reference, query, { isOrdered });
     },
   );
-  const [seed, numRuns] = [Deno.env.get("TABLE_SEED") ?? 20270108, Deno.env.get("TABLE_RUNS") ?? 60].map(
+  const [seed, numRuns] = [Deno.env.get("TABLE_SEED") ?? 20270108, Deno.env.get("TABLE_RUNS") ?? 12].map(
     Number,
   ) as [number, number];
-  await fc.assert(property, { seed, numRuns, endOnFailure: true });
+  const seeds = Deno.env.has("TABLE_SEED") ? [seed] : gateSample([0, 1, 2, 3, 4], 5).map((i) => seed + i);
+  for (const seed of seeds) await fc.assert(property, { seed, numRuns, endOnFailure: true });
 });

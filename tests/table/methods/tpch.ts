@@ -1,7 +1,8 @@
-/** All queries of TPC-H against one DuckDB. `TPCH_SCALE=1` runs them at the benchmark's own scale. */
+/** TPC-H, written with methods, against one DuckDB. `TPCH_SCALE=1` runs it at the benchmark's own scale. */
 
 import { assert } from "@std/assert";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { gateSample } from "../../../tools/common/commit_sample.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { Folder } from "../../support/files/files.ts";
 import { assertSameAs, openReference } from "../../support/table/reference.ts";
 import { viewTpch, writeTpch } from "../../support/table/tpch_data.ts";
@@ -13,8 +14,8 @@ Deno.test("A Table gives DuckDB's results for TPC-H", async (t) => {
   using reference = await openReference();
   await writeTpch(folder.path, Number(Deno.env.get("TPCH_SCALE") ?? 0.02), 3);
   await viewTpch(folder.path, reference);
-  await using cluster = await startCluster();
-  for (let number = 1; number <= 22; number++) {
+  await using cluster = await sharedCluster();
+  for (const number of gateSample(Array.from({ length: 22 }, (_, i) => i + 1), 4)) {
     await t.step(`query ${number}`, async () => {
       const query = TPCH_SQL[number] ?? "";
       const [first = {}] = await reference.rows(query);

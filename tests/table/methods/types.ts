@@ -8,7 +8,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { from } from "../../../bag.ts";
 import { fromBag, type Table } from "../../../table.ts";
 import { gateSample } from "../../../tools/common/commit_sample.ts";
-import { startCluster } from "../../support/clusters/cluster.ts";
+import { sharedCluster } from "../../support/clusters/shared_cluster.ts";
 import { assertSameRows, openReference, type Reference } from "../../support/table/reference.ts";
 import { VALUES } from "../../support/table/sql_values.ts";
 
@@ -105,7 +105,7 @@ const OPERATORS: Record<string, (t: Table, compare: Compare, reference: Referenc
 
 Deno.test("A Table gives what one DuckDB gives, for each type in several partitions", async (t) => {
   using reference = await openReference();
-  await using cluster = await startCluster();
+  await using cluster = await sharedCluster();
   const rows = Array.from({ length: ROWS }, (_, id) => ({ id }));
   const ids = fromBag(from(cluster.client, rows, { partitions: 2 }), { id: "int32" });
   const compare: Compare = async (table, query) =>
@@ -125,7 +125,7 @@ Deno.test("A Table gives what one DuckDB gives, for each type in several partiti
   const only = Deno.env.get("TABLE_TYPE");
   const cases = Object.keys(VALUES).filter((type) => only === undefined || new RegExp(only).test(type))
     .flatMap((type) => Object.entries(OPERATORS).map(([name, check]) => ({ type, name, check })));
-  for (const { type, name, check } of gateSample(cases, 8)) {
+  for (const { type, name, check } of gateSample(cases, 13)) {
     await t.step(`${type}: ${name}`, async () => {
       const values = [...VALUES[type] ?? [], "null"];
       const choice = `id * 13 % ${values.length}`;
