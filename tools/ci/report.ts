@@ -40,7 +40,9 @@ function matches({ pattern }: AllowedSkip, skip: string): boolean {
   return pattern.endsWith("*") ? skip.startsWith(pattern.slice(0, -1)) : skip === pattern;
 }
 
-/** Returns the first ERRORS section of `deno test`, or else the last 40 lines, and the names of all failures. */
+/**
+ * Returns the first ERRORS section of `deno test`, or else the last 40 lines, and the names of all failures.
+ */
 function excerpt(output: string): string[] {
   const lines = output.trimEnd().split("\n");
   const errors = lines.findIndex((line) => line.startsWith(" ERRORS"));

@@ -26,8 +26,8 @@ export interface RunOptions {
 }
 
 /**
- * The {@linkcode RunOptions.silenceLimit} of a test run, for a hang outside of any test. Keep it above the time
- * limit of one test.
+ * The {@linkcode RunOptions.silenceLimit} of a test run, for a hang outside of any test. Keep it above the
+ * time limit of one test.
  */
 export const TEST_SILENCE_MINUTES = 15;
 

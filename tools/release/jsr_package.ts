@@ -17,8 +17,17 @@ export interface RegistryPackage {
   readonly files: ReadonlyMap<string, Uint8Array<ArrayBuffer>>;
 }
 
-/** This checkout as it would be published, and the packages that it needs from the registry. */
-export async function checkoutPackages(): Promise<RegistryPackage[]> {
+let built: Promise<readonly RegistryPackage[]> | undefined;
+
+/**
+ * Returns this checkout as it would be published, and the packages that it needs from the registry. They are
+ * built once, so that the tests of a process share them.
+ */
+export function checkoutPackages(): Promise<readonly RegistryPackage[]> {
+  return built ??= buildCheckout();
+}
+
+async function buildCheckout(): Promise<RegistryPackage[]> {
   const manifest = await readManifest();
   const packages = [await packageOf(root, manifest, await publishedFiles(manifest))];
   for (const member of manifest.workspace) {

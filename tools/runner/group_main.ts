@@ -40,6 +40,12 @@ function toDefinition(args: readonly unknown[]): Deno.TestDefinition {
   return Object.assign({}, ...parts);
 }
 
+/** Rethrows an error. Deno would print neither of the two errors in a failure of `using`. */
+function rethrow(error: unknown): never {
+  if (!(error instanceof SuppressedError)) throw error;
+  throw new AggregateError([error.suppressed, error.error], "The test failed, and so did its clean-up");
+}
+
 /** Imports a module, and returns its tests. */
 async function load(module: string): Promise<{ module: string; definition: Deno.TestDefinition }[]> {
   const url = pathToFileURL(module).href;
@@ -48,7 +54,8 @@ async function load(module: string): Promise<{ module: string; definition: Deno.
     const definition = toDefinition(args);
     const frames = new Error().stack?.match(/file:\S+:\d+:\d+/g) ?? [];
     const location = frames.find((frame) => fileURLToPath(frame).startsWith(fileURLToPath(url)));
-    const fn = Object.assign((t: Deno.TestContext) => definition.fn(t), { [LOCATION]: location });
+    const run = (t: Deno.TestContext) => Promise.try(definition.fn, t).catch(rethrow);
+    const fn = Object.assign(run, { [LOCATION]: location });
     const leaks = String(definition.fn).includes("sharedCluster(") && NO_LEAK_CHECKS;
     if (definition.name.includes(plan.filter)) definitions.push({ ...definition, ...leaks, fn });
   };

@@ -1,4 +1,6 @@
-/** The lines of a test run that tell which modules ran, and what they cost. The gate's verdict repeats them. */
+/**
+ * The lines of a test run that tell which modules ran, and what they cost. The gate's verdict repeats them.
+ */
 
 /** Number of modules without a test that are named. A filter leaves most modules without one. */
 const MAX_NAMED = 5;

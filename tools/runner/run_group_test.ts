@@ -66,6 +66,15 @@ Deno.test("runGroup runs a test without leak checks after those that have them",
   assertEquals(counts, { passed: 2, failed: 0, skipped: 0 });
 });
 
+Deno.test("runGroup prints both errors if a test and its clean-up fail", async () => {
+  const text = `Deno.test("fails twice", () => {
+    using _ = { [Symbol.dispose]() { throw new Error(["in", "clean-up"].join(" ")); } };
+    throw new Error(["in", "test"].join(" "));
+  });`;
+  const { output } = await runTexts({ "a.js": text });
+  for (const message of ["in test", "in clean-up"]) assertStringIncludes(output, message);
+});
+
 Deno.test("runGroup names skipped tests and steps, and filters by name", async () => {
   const text = `Deno.test({ name: "one needs IPv6", ignore: true, fn() {} });
     Deno.test("one outer", (t) => t.step({ name: "inner", ignore: true, fn() {} }));

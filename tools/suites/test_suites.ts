@@ -8,7 +8,9 @@ import { setUpBrowser, setUpInterop, setUpRuntimes, setUpSlurm, type SuiteSetUp 
 export interface ModuleSuite {
   /** One line for `--help`. */
   readonly help: string;
-  /** Its folders and files. A module belongs to the suite that lists it, or the innermost folder around it. */
+  /**
+   * Its folders and files. A module belongs to the suite that lists it, or the innermost folder around it.
+   */
   readonly folders: readonly string[];
   /** Number of modules that share a process, which takes a second to load and optimize the package. */
   readonly groupSize: number;
