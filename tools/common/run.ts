@@ -53,9 +53,13 @@ export async function run(command: readonly [string, ...string[]], options: RunO
     ...(options.env === undefined ? {} : { env: { ...options.env } }),
   }).spawn();
   const { silenceLimit } = options;
+  let isRunning = true;
+  const ended = child.status.finally(() => isRunning = false);
+  const stopReading = new AbortController();
   const kill = (): void => {
     printLine(`"${command.join(" ")}" printed nothing for ${silenceLimit} minutes, and was killed`);
-    child.kill("SIGKILL");
+    if (isRunning) child.kill("SIGKILL");
+    stopReading.abort(); // a process that it has started may hold its output open
   };
   let timer: ReturnType<typeof setTimeout> | undefined;
   const restartTimer = (): void => {
@@ -66,7 +70,7 @@ export async function run(command: readonly [string, ...string[]], options: RunO
   const pass = async (stream: ReadableStream<Uint8Array>): Promise<void> => {
     // Only whole lines are printed, so that a line of a concurrent step never begins inside another one.
     let rest = "";
-    for await (const text of stream.pipeThrough(new TextDecoderStream())) {
+    for await (const text of stream.pipeThrough(new TextDecoderStream(), { signal: stopReading.signal })) {
       restartTimer();
       pieces.push(text);
       if (options.quiet === true) continue;
@@ -78,8 +82,8 @@ export async function run(command: readonly [string, ...string[]], options: RunO
   };
   restartTimer();
   try {
-    const [status] = await Promise.all([child.status, pass(child.stdout), pass(child.stderr)]);
-    return { code: status.code, output: pieces.join("") };
+    await Promise.allSettled([pass(child.stdout), pass(child.stderr)]);
+    return { code: (await ended).code, output: pieces.join("") };
   } finally {
     clearTimeout(timer);
   }

@@ -5,7 +5,7 @@
 
 import { appendFileSync, readFileSync } from "node:fs";
 import process from "node:process";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { type Activity, type GroupPlan, PLAN_VARIABLE } from "./group_plan.ts";
 
 /** The property of a test's function that names the place to show for it, instead of this wrapper. */
@@ -37,7 +37,8 @@ function toDefinition(args: readonly unknown[]): Deno.TestDefinition {
   const parts = args.map((arg) =>
     typeof arg === "string" ? { name: arg } : typeof arg === "function" ? { fn: arg } : arg
   );
-  return Object.assign({}, ...parts);
+  const definition: Deno.TestDefinition = Object.assign({}, ...parts);
+  return { ...definition, name: definition.name ?? definition.fn.name };
 }
 
 /** Rethrows an error. Deno would print neither of the two errors in a failure of `using`. */
@@ -46,20 +47,30 @@ function rethrow(error: unknown): never {
   throw new AggregateError([error.suppressed, error.error], "The test failed, and so did its clean-up");
 }
 
+/** Stands for the ways to define a test that would get past the runner. */
+function refuse(): never {
+  throw new TypeError(
+    "The runner has no `each`, `ignore()` or `only`: use a loop, `ignore: true` or --filter",
+  );
+}
+
 /** Imports a module, and returns its tests. */
 async function load(module: string): Promise<{ module: string; definition: Deno.TestDefinition }[]> {
   const url = pathToFileURL(module).href;
   const definitions: Deno.TestDefinition[] = [];
   const collect = (...args: readonly unknown[]): void => {
     const definition = toDefinition(args);
+    if (definition.only === true) refuse();
     const frames = new Error().stack?.match(/file:\S+:\d+:\d+/g) ?? [];
-    const location = frames.find((frame) => fileURLToPath(frame).startsWith(fileURLToPath(url)));
+    const location = frames.find((frame) => frame.startsWith(url));
     const run = (t: Deno.TestContext) => Promise.try(definition.fn, t).catch(rethrow);
     const fn = Object.assign(run, { [LOCATION]: location });
     const leaks = String(definition.fn).includes("sharedCluster(") && NO_LEAK_CHECKS;
     if (definition.name.includes(plan.filter)) definitions.push({ ...definition, ...leaks, fn });
   };
-  Object.assign(Deno, { test: Object.assign(collect, register) });
+  Object.assign(Deno, {
+    test: Object.assign(collect, register, { each: refuse, ignore: refuse, only: refuse }),
+  });
   begin({ module });
   await import(url).catch((error) => definitions.push({ name: LOADS, fn: () => Promise.reject(error) }));
   return definitions.map((definition) => ({ module, definition }));
@@ -67,6 +78,8 @@ async function load(module: string): Promise<{ module: string; definition: Deno.
 
 const tests = [];
 for (const module of plan.modules) tests.push(...await load(module));
+Object.assign(Deno, { test: register }); // which refuses a test that is defined too late
+begin({});
 // What a test without leak checks leaves running would fail a later one that has them.
 const isUnchecked = ({ sanitizeOps }: Deno.TestDefinition): number => Number(sanitizeOps === false);
 tests.sort((a, b) => isUnchecked(a.definition) - isUnchecked(b.definition));

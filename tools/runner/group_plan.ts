@@ -19,7 +19,7 @@ export interface GroupPlan {
 
 /** Something that the process begins. It lasts until the next one. */
 export interface Activity {
-  /** The module that is loaded or tested; absent when all tests have ended. */
+  /** The module that is loaded or tested; absent before the first test and after the last. */
   readonly module?: string;
   /** The test that runs, and its position in the group, from 0. Absent while the module loads. */
   readonly test?: { readonly name: string; readonly index: number };

@@ -99,9 +99,9 @@ export async function runGroup(modules: readonly string[], options: GroupOptions
     lines.push(...notesIn(output), ...skips.map((name) => `skipped: ${name}`));
     if (!hasFailed) break;
 
-    const { module, test } = activities.findLast(({ module }) => module !== undefined) ?? {};
+    const { module, test } = tests.at(-1) ?? activities.at(-1) ?? {};
     if (code === 0 || module === undefined) {
-      // Deno only printed an uncaught error, or did not start.
+      // Deno did not start, a hook failed before the first test, or Deno only printed an uncaught error.
       lines.push(`failed: ${remaining.join(", ")}: an error outside of the tests`, output.trimEnd());
       break;
     }

@@ -75,6 +75,16 @@ Deno.test("runGroup prints both errors if a test and its clean-up fail", async (
   for (const message of ["in test", "in clean-up"]) assertStringIncludes(output, message);
 });
 
+Deno.test("runGroup fails tests that would get past it, and a hook before the first test", async () => {
+  const ran = await runTexts({
+    "nested.js": `Deno.test(function outer() { Deno.test("inner", () => {}); });`,
+    "each.js": `Deno.test.each([1])("row", () => {});`,
+  });
+  assertEquals(ran.failures, ["failed: nested.js: outer", "failed: each.js: The module loads"]);
+  const hook = `Deno.test.beforeAll(() => { throw new Error("no browser"); }); ${passing("never")}`;
+  assertEquals((await runTexts({ "a.js": hook })).failures, ["failed: a.js: an error outside of the tests"]);
+});
+
 Deno.test("runGroup names skipped tests and steps, and filters by name", async () => {
   const text = `Deno.test({ name: "one needs IPv6", ignore: true, fn() {} });
     Deno.test("one outer", (t) => t.step({ name: "inner", ignore: true, fn() {} }));

@@ -3,8 +3,8 @@
  *
  * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`. `--tests` names a
  * checkout of Dask's repository, which contains `distributed/tests`. The default is the older and smaller set
- * of tests that Debian packages. The gate runs a sixth of them. `--write`
- * writes `docs/internals/conformance.md`.
+ * of tests that Debian packages. The gate runs a twelfth of them. `--write` writes
+ * `docs/internals/conformance.md`.
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
  * it exceeds its retry budget.

@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { Job } from "../../../collections/common/job.ts";
-import { type Limits, overrideLimits } from "../../../collections/table/graph/limits.ts";
+import { currentLimits, type Limits, overrideLimits } from "../../../collections/table/graph/limits.ts";
 import { explanationOf } from "../../../collections/table/output/explanation.ts";
 import { checkQuery } from "../../../collections/table/planning/plans.ts";
 import { planOf } from "../../../collections/table/table.ts";
@@ -14,7 +14,10 @@ import { comparableItems, expectedOf } from "./statement_results.ts";
 
 /** The tables of a folder, for the planner and in the reference. */
 export interface Planner extends AsyncDisposable {
-  /** Asserts that a statement gives the reference's columns and rows. Returns the text of `explain`. */
+  /**
+   * Asserts that a statement gives the reference's columns and rows, with the default limits and with
+   * `limits`. Returns the text of `explain` for the latter.
+   */
   compare(statement: string, limits: Partial<Limits>): Promise<string>;
 }
 
@@ -29,6 +32,7 @@ export async function openPlanner(folder: string): Promise<Planner> {
   const owned = stack.move();
   return {
     async compare(statement, limits) {
+      const defaults = currentLimits();
       using _ = overrideLimits(limits);
       const expected = await expectedOf(database.reference, statement);
       const query = await checkQuery(job, planOf(database.query(statement)), "query", { kind: "table" });
@@ -36,8 +40,9 @@ export async function openPlanner(folder: string): Promise<Planner> {
         query.steps.at(-1)?.schema.map(({ name, type }) => [name, type]),
         expected.columns,
       );
-      const rows = await engine.rows(query, query.stages.limits, comparableItems(expected.columns));
-      await expected.assertComparable(rows);
+      for (const each of [defaults, query.stages.limits]) {
+        await expected.assertComparable(await engine.rows(query, each, comparableItems(expected.columns)));
+      }
       return explanationOf(query);
     },
     [Symbol.asyncDispose]: () => owned.disposeAsync(),

@@ -6,13 +6,13 @@ import { writeAwkwardTables } from "../../support/table/awkward_tables.ts";
 import { TINY } from "../../support/table/database.ts";
 import { openPlanner } from "../../support/table/planner.ts";
 
-Deno.test("The planner gives DuckDB's result", async (t) => {
-  using folder = new Folder();
-  await writeAwkwardTables(folder.path);
-  await using planner = await openPlanner(folder.path);
-  for (const [feature, statements] of Object.entries(AWKWARD_STATEMENTS)) {
+for (const [feature, statements] of Object.entries(AWKWARD_STATEMENTS)) {
+  Deno.test(`The planner gives DuckDB's result for ${feature}`, async (t) => {
+    using folder = new Folder();
+    await writeAwkwardTables(folder.path);
+    await using planner = await openPlanner(folder.path);
     for (const statement of statements) {
-      await t.step(`for ${feature}: ${statement}`, async () => void await planner.compare(statement, TINY));
+      await t.step(statement, async () => void await planner.compare(statement, TINY));
     }
-  }
-});
+  });
+}

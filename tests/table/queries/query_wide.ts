@@ -94,7 +94,7 @@ const LARGE: Record<string, (folder: Folder) => Promise<void>> = {
   },
 };
 
-for (const [name, test] of gateSample(Object.entries(LARGE), 3)) {
+for (const [name, test] of Object.entries(LARGE)) {
   Deno.test(name, async () => {
     using folder = new Folder();
     await test(folder);
