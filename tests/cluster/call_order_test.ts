@@ -53,9 +53,10 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
       const submit = (text: string) => client.with({ key }).submit((text: string) => text, text);
       const old = submit("old");
       await old.result();
-      fillStream(client);
+      const filling = fillStream(client);
       old.release();
       assertEquals(await (await pass(submit("new"))).result(), "new");
+      await client.cancel(filling);
     }
   },
 

@@ -204,7 +204,7 @@ Deno.test(`Tasks from nested scopes give the same results as local calls (seed $
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, silenceLogs: "error" });
   await using client = await cluster.connectClient();
   const failures: string[] = [];
-  for (const source of await fc.sample(nestings, { seed: SEED, numRuns: RUNS })) {
+  for (const source of gateSample(await fc.sample(nestings, { seed: SEED, numRuns: RUNS }), 3)) {
     const task = compile(source)() as () => unknown;
     const [expected, got] = [
       await task(),

@@ -200,31 +200,39 @@ for (const executor of ["threads", "processes"] as const) {
     await Promise.all([neighbour.open(), waiting]);
   });
 
-  for (const method of ["spin", "spinWithSignal", "spinWithClient"] as const) {
-    Deno.test(`Disposing of an actor stops its running loop (${method}, ${executor})`, async () => {
-      await using cluster = await startSharing(executor, 0, "1h");
-      const spinner = await cluster.client.actor(Guest);
-      using neighbour = await cluster.client.actor(Guest);
-      assertEquals(await neighbour.add(), 1);
-      const spinning = assertRejects(() => spinner[method](), CancelledError);
-      await neighbour.entered();
-      await neighbour.open();
-      spinner[Symbol.dispose]();
-      await Promise.all([spinning, neighbour.left()]);
-      assertEquals(await neighbour.add(), 2);
-    });
-  }
-
-  Deno.test(`A loop that starts after its actor was disposed of is also stopped (${executor})`, async () => {
+  Deno.test(`Disposing of an actor stops a loop (${executor})`, async (t) => {
     await using cluster = await startSharing(executor, 0, "1h");
-    const spinner = await cluster.client.actor(Guest);
-    using neighbour = await cluster.client.actor(Guest);
-    const spinning = assertRejects(() => spinner.spin(), CancelledError);
-    await neighbour.entered();
-    spinner[Symbol.dispose]();
-    await Promise.all([spinning, cluster.client.submit(() => 1).result()]); // the worker has dropped it
-    await neighbour.open();
-    await neighbour.left();
+    // Each step has a client of its own, so its actors get a new room, whose door is still closed.
+    const rooms = new Set<string>();
+    const assertNew = (room: string) => assertEquals(rooms.size + 1, rooms.add(room).size);
+    for (const method of ["spin", "spinWithSignal", "spinWithClient"] as const) {
+      await t.step(`that is running (${method})`, async () => {
+        await using client = await cluster.connect();
+        const spinner = await client.actor(Guest);
+        using neighbour = await client.actor(Guest);
+        assertNew(await neighbour.room());
+        assertEquals(await neighbour.add(), 1);
+        const spinning = assertRejects(() => spinner[method](), CancelledError);
+        await neighbour.entered();
+        await neighbour.open();
+        spinner[Symbol.dispose]();
+        await Promise.all([spinning, neighbour.left()]);
+        assertEquals(await neighbour.add(), 2);
+      });
+    }
+
+    await t.step("that starts afterwards", async () => {
+      await using client = await cluster.connect();
+      const spinner = await client.actor(Guest);
+      using neighbour = await client.actor(Guest);
+      assertNew(await neighbour.room());
+      const spinning = assertRejects(() => spinner.spin(), CancelledError);
+      await neighbour.entered();
+      spinner[Symbol.dispose]();
+      await Promise.all([spinning, client.submit(() => 1).result()]); // the worker has dropped it
+      await neighbour.open();
+      await neighbour.left();
+    });
   });
 
   Deno.test(`A disposed actor's call ends after the grace period, whatever it awaits (${executor})`, async () => {

@@ -2,6 +2,7 @@
 
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { Folder } from "../support/files/files.ts";
 import { roleCommand, runToEnd, TestProcess } from "../support/processes.ts";
 import { CONFIG, MOD } from "../support/programs/state_outcomes.ts";
@@ -56,7 +57,7 @@ for (const executor of ["threads", "processes"]) {
     };
 
     const zones = ["America/New_York", "Europe/Berlin", "Australia/Lord_Howe", "Pacific/Apia", "UTC"];
-    for (const zone of executor === "threads" ? zones : ["Asia/Kathmandu"]) {
+    for (const zone of executor === "threads" ? gateSample(zones, 3) : ["Asia/Kathmandu"]) {
       await t.step(`as a process in ${zone} does`, async () => assertEquals(await run(COMPARED, zone), []));
     }
 

@@ -325,7 +325,7 @@ Deno.test("Programs with unawaited tasks", async (t) => {
   const program = (body: string) =>
     programCommand(
       `import { Client, fireAndForget } from ${MOD};
-      await using client = await Client.connect();
+      await using client = await Client.connect(undefined, { nWorkers: 1 });
       ${body}`,
       "-A",
       "--v8-flags=--expose-gc",

@@ -43,7 +43,8 @@ async function assertLoss(client: Client, message: RegExp) {
 }
 
 Deno.test("Client.close and failures", async (t) => {
-  await using cluster = await startCluster({ nWorkers: 1, nthreads: 2 });
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await cluster.client.submit(() => {}).result(); // keeps the thread for all programs
   using _quiet = new LogWatch();
   /** Runs a program, and checks for how many failures closing rejects. */
   const step = (name: string, unread: number, program: (client: Client) => unknown) =>
@@ -176,6 +177,7 @@ Deno.test("Client.close and failures", async (t) => {
 Deno.test("Client.close and refused tasks", async (t) => {
   const config = { "distributed.scheduler.task-memory": "1MB" };
   await using cluster = await startCluster({ nWorkers: 1, scheduler: { config } });
+  await cluster.client.submit(() => {}).result(); // keeps the thread for all programs
   using _quiet = new LogWatch();
   const tooLarge = (client: Client) => client.submit(pass, "x".repeat(2e6));
 
