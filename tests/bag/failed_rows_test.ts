@@ -152,21 +152,25 @@ Deno.test("A row that fails before a limited step does not keep the other rows' 
 });
 
 Deno.test("A lost partition of a pure Bag must lack the same rows when it is computed again", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using folder = new Folder();
+  using stack = new DisposableStack();
+  const cases: { kept: Bag<string>; rows: string[]; isSame: boolean }[] = [];
   for (const [before, after] of [["3", "3"], ["3", "none"], ["none", "3"], ["3", "4"]] as const) {
-    await using cluster = await startCluster({ nWorkers: 1 });
-    using folder = new Folder();
-    const failing = folder.file("failing", before);
+    const failing = folder.file(`${before}-${after}`, before);
     const call = (x: number) => {
       if (Deno.readTextFileSync(failing) === String(x)) throw new Error(`down at ${Date.now()}`);
       return "x".repeat(500) + x;
     };
-    using kept = await from(cluster.client.with({ pure: true }), range(8), { partitions: 1 })
-      .map(call, { onFailedRow() {} }).persist();
-    const rows = await kept.toArray();
-    folder.file("failing", after);
-    await cluster.workers[0]?.close();
-    await cluster.addWorker();
-    if (before === after) assertEquals(await kept.toArray(), rows);
+    const bag = from(cluster.client.with({ pure: true }), range(8), { partitions: 1 });
+    const kept = stack.use(await bag.map(call, { onFailedRow() {} }).persist());
+    cases.push({ kept, rows: await kept.toArray(), isSame: before === after });
+    Deno.writeTextFileSync(failing, after);
+  }
+  await cluster.workers[0]?.close();
+  await cluster.addWorker();
+  for (const { kept, rows, isSame } of cases) {
+    if (isSame) assertEquals(await kept.toArray(), rows);
     else assertEquals((await assertRejects(() => kept.toArray()) as TaskError).code, "RESULT_CHANGED");
   }
 });

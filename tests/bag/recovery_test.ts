@@ -35,21 +35,22 @@ Deno.test("A Bag whose rows vary", async (t) => {
     assertEquals(ascending(groups.flatMap(([, rows]) => rows.map(({ id }) => id))), IDS);
   });
 
+  // New workers are slow to start, so the next two steps share one loss of all results.
+  const dealt = folds().values({ prefetch: 1 });
+  const limited = from(client, IDS, { partitions: 4 }).map(ask, LIMIT)
+    .groupBy(({ id }) => id % 50, { partitions: 12 }).values({ prefetch: 1 });
+  await dealt.next();
+  await limited.next();
+  await cluster.killAll();
+
   await t.step("fails with the name of its step, if a part of a shuffle was read", async () => {
-    const groups = folds().values({ prefetch: 1 });
-    await groups.next();
-    await cluster.killAll();
-    const error = await assertRejects(() => Array.fromAsync(groups), TaskError);
+    const error = await assertRejects(() => Array.fromAsync(dealt), TaskError);
     assertEquals(error.code, "RESULT_CHANGED");
     assertMatch(error.message, /deal → groupBy gave different rows/);
   });
 
   await t.step("names a limited step, although the next task compares its rows", async () => {
-    const groups = from(client, IDS, { partitions: 4 }).map(ask, LIMIT)
-      .groupBy(({ id }) => id % 50, { partitions: 12 }).values({ prefetch: 1 });
-    await groups.next();
-    await cluster.killAll();
-    await assertRejects(() => Array.fromAsync(groups), TaskError, "ask → groupBy gave different rows");
+    await assertRejects(() => Array.fromAsync(limited), TaskError, "ask → groupBy gave different rows");
   });
 
   await t.step("never writes parts from two runs of a shuffle", async () => {

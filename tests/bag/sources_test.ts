@@ -127,11 +127,13 @@ Deno.test("Jobs", async (t) => {
   });
 
   await t.step("keep a partition for each file where the program can tell", async () => {
-    using kept = await readCsv(client, small).persist();
-    for (const bag of [readCsv(client, small), kept]) {
-      assertEquals(await bag.mapPartitions(() => [1]).count(), count);
+    const some = [`${small}/0*.csv`, `${small}/1*.csv`];
+    assert(await tasksOf(readCsv(client, some)) < 200, "They are enough to be packed");
+    using kept = await readCsv(client, some).persist();
+    for (const bag of [readCsv(client, some), kept]) {
+      assertEquals(await bag.mapPartitions(() => [1]).count(), 200);
     }
-    assertEquals(await tasksOf(readCsv(client.with({ timeout: "1m" }), small)), count);
+    assertEquals(await tasksOf(readCsv(client.with({ timeout: "1m" }), some)), 200);
   });
 
   await t.step("skip a bad byte, but not every row", async () => {

@@ -5,7 +5,7 @@ import { type Bag, from } from "../../bag.ts";
 import { Client, LocalCluster, type Submitter } from "../../mod.ts";
 import { Folder } from "../support/files/files.ts";
 
-const random = (submitter: Submitter) => from(submitter, [1]).map(() => Math.random());
+const random = (submitter: Submitter, row = 1) => from(submitter, [row]).map(() => Math.random());
 const one = () => 1;
 
 /** Ways to read `right` in a job that has the options of `left`. */
@@ -19,17 +19,25 @@ const JOINS: Record<string, (left: Bag<number>, right: Bag<number>) => Bag<unkno
 
 Deno.test("A cache stores a joined Bag only if that Bag is pure", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1 });
-  for (const [name, join] of Object.entries(JOINS)) {
-    using folder = new Folder();
-    const run = async (options: { pure?: boolean }) => {
-      await using client = await cluster.connectClient();
-      const left = from(client.with({ cache: folder.path, pure: true }), [1]);
-      return await join(left, random(client.with(options))).toArray();
-    };
-    assertNotEquals(await run({ pure: false }), await run({ pure: false }), name);
-    assertEquals(await run({ pure: true }), await run({ pure: true }), name);
-    await assertRejects(() => run({}), TypeError, '"pure" is not stated', name);
-  }
+  using folder = new Folder();
+  /** Runs each join in one new client. Each has a cache and rows of its own, so they share no task. */
+  const runAll = async (options: { pure?: boolean }, read: (bag: () => Bag<unknown>) => Promise<unknown>) => {
+    await using client = await cluster.connectClient();
+    const results = new Map<string, unknown>();
+    for (const [i, [name, join]] of Object.entries(JOINS).entries()) {
+      const left = from(client.with({ cache: `${folder.path}/${i}`, pure: true }), [i]);
+      results.set(name, await read(() => join(left, random(client.with(options), i))));
+    }
+    return results;
+  };
+  const rowsOf = (pure: boolean) => runAll({ pure }, (bag) => bag().toArray());
+  const [first, second] = [await rowsOf(false), await rowsOf(false)];
+  for (const [name, rows] of first) assertNotEquals(rows, second.get(name), name);
+  assertEquals(await rowsOf(true), await rowsOf(true));
+  await runAll(
+    {},
+    (bag) => assertRejects(async () => await bag().toArray(), TypeError, '"pure" is not stated'),
+  );
 });
 
 Deno.test("Pure jobs don't share the tasks of a joined Bag that is not pure", async () => {

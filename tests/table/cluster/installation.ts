@@ -113,10 +113,11 @@ Deno.test("A Table, with the package from a registry and an empty cache", async 
       .filter(({ text }) => text.includes("distributed/table"));
     const outputs = [/h0\.example/, /h0\.example/, /"north", month: "2026-02", orders: 1, net: 2\.5/];
     assertEquals(examples.length, outputs.length);
+    const mains = examples.map(({ text }, i) => folder.file(`example${i}.ts`, text));
+    await deno("check", ...mains);
     for (const [i, output] of outputs.entries()) {
-      const main = folder.file("example.ts", examples[i]?.text ?? "");
       assertMatch(
-        await deno("run", "--check", "--no-prompt", ...BASIC, "--allow-write", "--allow-ffi", main),
+        await deno("run", "--no-prompt", ...BASIC, "--allow-write", "--allow-ffi", mains[i] as string),
         output,
       );
     }

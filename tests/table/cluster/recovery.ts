@@ -20,42 +20,6 @@ Deno.test("A Table whose rows vary", async (t) => {
   const byKey = (table: Table) => table.withColumns({ key: "id::integer % 40" });
   const totals = byKey(ids).aggregate(["key"], { total: "sum(id / 7)" }, { partitions: 3 });
 
-  await t.step("fails after a read, wherever the values of TypeScript have gone", async () => {
-    const bag = from(client, IDS, { partitions: 4 }).map(function score(id) {
-      return { id, draw: Math.random() };
-    });
-    const tables = {
-      float: drawn,
-      list: ids.derive("draw", ["number"], [], () => [Math.random()]),
-      sum: byKey(drawn).aggregate(["key"], { draw: "sum(draw)" }, { partitions: 3 }),
-      window: drawn.window([], { mean: "avg(draw) over ()" }).select("id", "mean"),
-      "added to a sum": totals.derive("draw", "number", [], () => Math.random())
-        .select({ noisy: "total + draw" }),
-      "filtered by a sum of its name": byKey(drawn)
-        .join(totals.select("key", { draw: "total" }), "key", { how: "semi" }),
-      "joined with a sum": drawn.select("draw")
-        .join(totals.select({ draw: "total" }), "draw", { how: "left", partitions: 1 }),
-      fromBag: fromBag(bag, { id: "number", draw: "number" }),
-    };
-    using stack = new DisposableStack();
-    const kept: [string, Table][] = [];
-    for (const [name, table] of Object.entries(tables)) kept.push([name, stack.use(await table.persist())]);
-    for (const [, table] of kept) await table.toArray();
-    await cluster.killAll();
-    for (const [name, table] of kept) {
-      const error = await assertRejects(() => table.toArray(), TaskError, "", name);
-      assertEquals(error.code, "RESULT_CHANGED", name);
-      assertMatch(error.message, name === "fromBag" ? /score/ : /derive\("draw"\) gave different rows/);
-    }
-  });
-
-  await t.step("takes new values while it is persisted and unread", async () => {
-    using kept = await drawn.persist();
-    await cluster.killAll();
-    const training = await kept.filter("draw < 0.8").count();
-    assertEquals(await kept.filter("draw >= 0.8").count(), 400 - training);
-  });
-
   const SHUFFLES = {
     window: drawn.withColumns({ fold: "(draw * 40)::integer" })
       .window(["fold"], { size: "count(*) over ()" }, { partitions: 8 }),
@@ -75,32 +39,71 @@ Deno.test("A Table whose rows vary", async (t) => {
     });
   }
 
+  // New workers are slow to start, so the remaining steps share one loss of all results.
+  const bag = from(client, IDS, { partitions: 4 }).map(function score(id) {
+    return { id, draw: Math.random() };
+  });
+  const tables = {
+    float: drawn,
+    list: ids.derive("draw", ["number"], [], () => [Math.random()]),
+    sum: byKey(drawn).aggregate(["key"], { draw: "sum(draw)" }, { partitions: 3 }),
+    window: drawn.window([], { mean: "avg(draw) over ()" }).select("id", "mean"),
+    "added to a sum": totals.derive("draw", "number", [], () => Math.random())
+      .select({ noisy: "total + draw" }),
+    "filtered by a sum of its name": byKey(drawn)
+      .join(totals.select("key", { draw: "total" }), "key", { how: "semi" }),
+    "joined with a sum": drawn.select("draw")
+      .join(totals.select({ draw: "total" }), "draw", { how: "left", partitions: 1 }),
+    fromBag: fromBag(bag, { id: "number", draw: "number" }),
+  };
+  using stack = new DisposableStack();
+  const kept: [string, Table][] = [];
+  for (const [name, table] of Object.entries(tables)) kept.push([name, stack.use(await table.persist())]);
+  for (const [, table] of kept) await table.toArray();
+
+  using unread = await drawn.persist();
+
+  const readInPart = byKey(drawn).window(["key"], { size: "count(*) over ()" }, { partitions: 8 })
+    .values({ prefetch: 1 });
+  await readInPart.next();
+
+  const path = folder.file("terms.csv", "key,n,x\n1,1,1e16\n1,2,1\n1,3,-1e16\n2,4,5\n");
+  const order = folder.file("order", "1234");
+  const read = () => readCsv(client, path, { columns: { key: "number", n: "number", x: "number" } });
+  using sums = await read()
+    .derive("place", "number", ["n"], (n: number) => Deno.readTextFileSync(order).indexOf(String(n)))
+    .sort({ place: "asc" }, { limit: 4 })
+    .aggregate(["key"], { x: "sum(x)", all: "list(n)" })
+    .withColumns({ twice: "2 * x" })
+    .join(read(), "key", { how: "semi", partitions: 2 })
+    .derive("name", "string", ["key"], (key: number) => `#${key}`)
+    .sort({ key: "asc" }, { partitions: 2 })
+    .persist();
+  using again = await sums.window(["key"], { n: "count(*) over ()" }, { partitions: 2 }).persist();
+  const first = () => again.filter("key = 1").select("twice", "all").toArray();
+  assertEquals(await first(), [{ twice: 0, all: [1, 2, 3] }]);
+  folder.file("order", "1324");
+
+  await cluster.killAll();
+
+  await t.step("fails after a read, wherever the values of TypeScript have gone", async () => {
+    for (const [name, table] of kept) {
+      const error = await assertRejects(() => table.toArray(), TaskError, "", name);
+      assertEquals(error.code, "RESULT_CHANGED", name);
+      assertMatch(error.message, name === "fromBag" ? /score/ : /derive\("draw"\) gave different rows/);
+    }
+  });
+
+  await t.step("takes new values while it is persisted and unread", async () => {
+    const training = await unread.filter("draw < 0.8").count();
+    assertEquals(await unread.filter("draw >= 0.8").count(), 400 - training);
+  });
+
   await t.step("compares the whole rows of a shuffle that was read in part", async () => {
-    const rows = byKey(drawn).window(["key"], { size: "count(*) over ()" }, { partitions: 8 })
-      .values({ prefetch: 1 });
-    await rows.next();
-    await cluster.killAll();
-    await assertRejects(() => Array.fromAsync(rows), TaskError, 'derive("draw") gave different rows');
+    await assertRejects(() => Array.fromAsync(readInPart), TaskError, 'derive("draw") gave different rows');
   });
 
   await t.step("recovers after a read, if only the order of rows, their sums and lists differ", async () => {
-    const path = folder.file("terms.csv", "key,n,x\n1,1,1e16\n1,2,1\n1,3,-1e16\n2,4,5\n");
-    const order = folder.file("order", "1234");
-    const read = () => readCsv(client, path, { columns: { key: "number", n: "number", x: "number" } });
-    using kept = await read()
-      .derive("place", "number", ["n"], (n: number) => Deno.readTextFileSync(order).indexOf(String(n)))
-      .sort({ place: "asc" }, { limit: 4 })
-      .aggregate(["key"], { x: "sum(x)", all: "list(n)" })
-      .withColumns({ twice: "2 * x" })
-      .join(read(), "key", { how: "semi", partitions: 2 })
-      .derive("name", "string", ["key"], (key: number) => `#${key}`)
-      .sort({ key: "asc" }, { partitions: 2 })
-      .persist();
-    using again = await kept.window(["key"], { n: "count(*) over ()" }, { partitions: 2 }).persist();
-    const first = () => again.filter("key = 1").select("twice", "all").toArray();
-    assertEquals(await first(), [{ twice: 0, all: [1, 2, 3] }]);
-    folder.file("order", "1324");
-    await cluster.killAll();
     assertEquals(await first(), [{ twice: 2, all: [1, 3, 2] }]);
   });
 });

@@ -31,12 +31,12 @@ Deno.test("Table", async (t) => {
   await using cluster = await sharedCluster();
   const { client } = cluster;
 
-  /** Writes the rows of a query as four files. The third has only a row that the Table filters out. */
+  /** Writes the rows of a query as three files. The second has only a row that the Table filters out. */
   const stored = async (name: string, query: string): Promise<Table> => {
     await reference.rows(`create table ${name} as ${query}`);
-    for (const [i, rows] of ["rowid % 3 = 0", "rowid % 3 = 1", "rowid = 0", "rowid % 3 = 2"].entries()) {
+    for (const [i, rows] of ["rowid % 3 = 0", "rowid = 0", "rowid % 3 > 0"].entries()) {
       const path = `${folder.path}/${name}-${i}.parquet`;
-      await reference.rows(`copy (select *, ${i !== 2} as kept from ${name} where ${rows}) to '${path}'`);
+      await reference.rows(`copy (select *, ${i !== 1} as kept from ${name} where ${rows}) to '${path}'`);
     }
     return readParquet(client, `${folder.path}/${name}-*.parquet`, { blockSize: 1 }).filter("kept").drop(
       "kept",
@@ -301,7 +301,7 @@ Deno.test("Table", async (t) => {
     assertEquals(await inOrder("asc"), await inOrder("desc"));
     await using stream = await getTaskStream({ client });
     await tenth.toArray();
-    assertEquals((await stream.runs()).filter(({ key }) => /_rows/.test(String(key))).length, 4);
+    assertEquals((await stream.runs()).filter(({ key }) => /_rows/.test(String(key))).length, 3);
     assertThrows(() => many.sample(100), TypeError, "{ rows: 100 }");
   });
 
