@@ -41,7 +41,7 @@ Deno.test("dask job submit", async (t) => {
   const worker = await cluster.startWorker(
     [`--allow-run=${Deno.execPath()}`, "--allow-env", "--allow-sys"],
     ["--name", "w"],
-    { DASK_DISTRIBUTED__COMM__TLS__WORKER__KEY: key },
+    { DASK_DISTRIBUTED__COMM__TLS__WORKER__KEY: key, TZ: "America/Lima" },
   );
 
   await t.step("runs a program as deno run does", async () => {
@@ -188,6 +188,21 @@ Deno.test("dask job submit", async (t) => {
     assertStringIncludes(direct, "reaches workers through the scheduler");
   });
 
+  await t.step("gives a job and its tasks the time zone of whoever submits it", async () => {
+    cluster.write(
+      "hour.ts",
+      `import { Client } from "@dask/distributed";
+      await using client = await Client.connect();
+      const hour = () => new Date(0).getHours();
+      console.log("hours", hour(), await client.submit(hour).result());`,
+    );
+    const submissions = [["Asia/Tokyo", 9], ["XYZ+3", 21], ["UTC", 1, "--env", "TZ=Africa/Lagos"]] as const;
+    for (const [TZ, hour, ...flags] of submissions) {
+      const { stdout, stderr } = await cluster.submit(["hour.ts", "--wait", ...flags], { TZ });
+      assertStringIncludes(stdout, `hours ${hour} ${hour}`, stderr);
+    }
+  });
+
   await t.step("starts one job for a repeated request", async () => {
     const program = encodeMsgpack(await readProgram(cluster.write("once.ts", "")));
     const request = { submission: "same", name: "once", program, args: [], env: {}, cwd: "/" };
@@ -257,23 +272,4 @@ Deno.test("dask job submit", async (t) => {
     assertMatch(stderr, /its sandbox lacks the permission "env=HTTP_PROXY".*--task-permissions/);
     assertEquals(code, 1);
   });
-});
-
-Deno.test("A detached job and its tasks have the time zone of whoever submits it", async () => {
-  await using cluster = await JobCluster.start();
-  await cluster.startWorker([`--allow-run=${Deno.execPath()}`, "--allow-env", "--allow-sys"], [], {
-    TZ: "America/Lima",
-  });
-  cluster.write(
-    "hour.ts",
-    `import { Client } from "@dask/distributed";
-    await using client = await Client.connect();
-    const hour = () => new Date(0).getHours();
-    console.log("hours", hour(), await client.submit(hour).result());`,
-  );
-  const submissions = [["Asia/Tokyo", 9], ["XYZ+3", 21], ["UTC", 1, "--env", "TZ=Africa/Lagos"]] as const;
-  for (const [TZ, hour, ...flags] of submissions) {
-    const { stdout, stderr } = await cluster.submit(["hour.ts", "--wait", ...flags], { TZ });
-    assertStringIncludes(stdout, `hours ${hour} ${hour}`, stderr);
-  }
 });

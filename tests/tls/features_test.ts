@@ -75,64 +75,85 @@ Deno.test("With TLS and authorization, both ends of every connection have a cert
   for (const count of Object.values(scheduler.identity().security?.refused ?? {})) assertEquals(count, 0);
 });
 
-Deno.test("With TLS and authorization, tasks are submitted, mapped and gathered, with Futures in their arguments", async () => {
-  await using cluster = await ruledCluster();
-  const { client } = cluster;
-  assertEquals(await client.submit(inc, 10).result(), 11);
-  // Left to themselves, one worker may do all while the other gets no processor.
-  const futures = ["w0", "w1"].flatMap((name, half) =>
-    client.with({ workers: [name] }).map(inc, Array.from({ length: 100 }, (_, i) => 100 * half + i))
-  );
-  assertEquals(await client.gather(futures), Array.from({ length: 200 }, (_, i) => i + 1));
-  const [x] = futures;
-  assert(x !== undefined);
-  const y = client.submit(inc, x);
-  assertEquals<unknown>(await client.gather({ x, y: [y] }), { x: 1, y: [2] });
-  const used = Object.values(await client.whoHas(futures)).flat();
-  assertEquals(new Set(used), new Set(cluster.workers.map(({ address }) => address)));
-});
-
-Deno.test("With TLS and authorization, values are scattered and read back, also by another client", async () => {
+Deno.test("With TLS and authorization", async (t) => {
   await using cluster = await ruledCluster();
   const { client, workers } = cluster;
-  const data = await client.scatter({ y: 20 });
-  assertEquals(await client.submit(({ y }: { y: number }) => y + 1, data).result(), 21);
-  await using admin = await cluster.as("admins");
-  await admin.memoryManager("stop"); // it would drop copies before they are counted
-  const everywhere = await client.scatter(new Float64Array(10_000).fill(2), { broadcast: true });
-  assertEquals(Object.values(await client.whoHas([everywhere])).flat().length, workers.length);
-  await using other = await cluster.as("users");
-  assertEquals((await (await other.scatter({ y: 20 })).result()).y, 20);
-});
 
-Deno.test("With TLS and authorization, large results arrive intact, from worker to worker and to the client", async () => {
-  await using cluster = await ruledCluster();
-  const { client } = cluster;
-  const make = (n: number) => new Uint8Array(n).map((_, i) => i % 251);
-  const [one, two] = ["w0", "w1"].map((name) =>
-    client.with({ workers: [name], pure: false }).submit(make, 3_000_000)
-  ) as [Future<Uint8Array>, Future<Uint8Array>];
-  const same = client.submit((a: Uint8Array, b: Uint8Array) => a.every((byte, i) => byte === b[i]), one, two);
-  assertEquals(await same.result(), true);
-  const bytes = await one.result();
-  assertEquals([bytes.length, bytes[2_999_999]], [3_000_000, 2_999_999 % 251]);
-});
+  await t.step("tasks are submitted, mapped and gathered, with Futures in their arguments", async () => {
+    assertEquals(await client.submit(inc, 10).result(), 11);
+    // Left to themselves, one worker may do all while the other gets no processor.
+    const futures = ["w0", "w1"].flatMap((name, half) =>
+      client.with({ workers: [name] }).map(inc, Array.from({ length: 100 }, (_, i) => 100 * half + i))
+    );
+    assertEquals(await client.gather(futures), Array.from({ length: 200 }, (_, i) => i + 1));
+    const [x] = futures;
+    assert(x !== undefined);
+    const y = client.submit(inc, x);
+    assertEquals<unknown>(await client.gather({ x, y: [y] }), { x: 1, y: [2] });
+    const used = Object.values(await client.whoHas(futures)).flat();
+    assertEquals(new Set(used), new Set(workers.map(({ address }) => address)));
+  });
 
-Deno.test("With TLS and authorization, errors are reported, and failed tasks are retried", async () => {
-  await using cluster = await ruledCluster({ nWorkers: 1 });
-  const { client } = cluster;
-  const flaky = (name: string): number => {
-    const counts = globalThis as unknown as Record<string, number>;
-    const tries = counts[name] = (counts[name] ?? 0) + 1;
-    if (tries === 1) throw new RangeError("first try");
-    return tries;
-  };
-  const failed = client.submit(flaky, "by hand");
-  const error = await assertRejects(() => failed.result(), TaskError, "first try");
-  assertEquals(error.name, "RangeError");
-  await failed.retry();
-  assertEquals(await failed.result(), 2);
-  assertEquals(await client.with({ retries: 1 }).submit(flaky, "by itself").result(), 2);
+  await t.step("values are scattered and read back, also by another client", async () => {
+    const data = await client.scatter({ y: 20 });
+    assertEquals(await client.submit(({ y }: { y: number }) => y + 1, data).result(), 21);
+    await using admin = await cluster.as("admins");
+    await admin.memoryManager("stop"); // it would drop copies before they are counted
+    const everywhere = await client.scatter(new Float64Array(10_000).fill(2), { broadcast: true });
+    assertEquals(Object.values(await client.whoHas([everywhere])).flat().length, workers.length);
+    await using other = await cluster.as("users");
+    assertEquals((await (await other.scatter({ y: 20 })).result()).y, 20);
+  });
+
+  await t.step("large results arrive intact, from worker to worker and to the client", async () => {
+    const make = (n: number) => new Uint8Array(n).map((_, i) => i % 251);
+    const [one, two] = ["w0", "w1"].map((name) =>
+      client.with({ workers: [name], pure: false }).submit(make, 3_000_000)
+    ) as [Future<Uint8Array>, Future<Uint8Array>];
+    const same = client.submit(
+      (a: Uint8Array, b: Uint8Array) => a.every((byte, i) => byte === b[i]),
+      one,
+      two,
+    );
+    assertEquals(await same.result(), true);
+    const bytes = await one.result();
+    assertEquals([bytes.length, bytes[2_999_999]], [3_000_000, 2_999_999 % 251]);
+  });
+
+  await t.step("errors are reported, and failed tasks are retried", async () => {
+    const flaky = (name: string): number => {
+      const counts = globalThis as unknown as Record<string, number>;
+      const tries = counts[name] = (counts[name] ?? 0) + 1;
+      if (tries === 1) throw new RangeError("first try");
+      return tries;
+    };
+    const onOne = client.with({ workers: ["w0"] }); // each thread has its own counts
+    const failed = onOne.submit(flaky, "by hand");
+    const error = await assertRejects(() => failed.result(), TaskError, "first try");
+    assertEquals(error.name, "RangeError");
+    await failed.retry();
+    assertEquals(await failed.result(), 2);
+    assertEquals(await client.with({ workers: ["w0"], retries: 1 }).submit(flaky, "by itself").result(), 2);
+  });
+
+  await t.step("asCompleted and wait see every completion", async () => {
+    const fine = client.map(inc, [1, 2, 3]);
+    const failing = client.submit((): number => {
+      throw new Error("no");
+    });
+    const ends = new Set<string>();
+    for await (const future of asCompleted([...fine, failing])) ends.add(`${future.key} ${future.status}`);
+    assertEquals(ends, new Set([...fine.map(({ key }) => `${key} finished`), `${failing.key} error`]));
+    assertEquals((await wait([...fine, failing])).notDone, []);
+  });
+
+  await t.step("workers import task modules", async () => {
+    const source = "export const double = (x) => 2 * x;";
+    const module = remoteModule<{ double: (x: number) => number }>(
+      `data:text/javascript,${encodeURIComponent(source)}`,
+    );
+    assertEquals(await client.submit(module.double, 21).result(), 42);
+  });
 });
 
 Deno.test("With TLS and authorization, tasks are cancelled, and computed when they are resubmitted", async () => {
@@ -146,28 +167,6 @@ Deno.test("With TLS and authorization, tasks are cancelled, and computed when th
   const again = pure.submit(inc, 1);
   await cluster.addWorker();
   assertEquals(await again.result(), 2);
-});
-
-Deno.test("With TLS and authorization, asCompleted and wait see every completion", async () => {
-  await using cluster = await ruledCluster();
-  const { client } = cluster;
-  const fine = client.map(inc, [1, 2, 3]);
-  const failing = client.submit((): number => {
-    throw new Error("no");
-  });
-  const ends = new Set<string>();
-  for await (const future of asCompleted([...fine, failing])) ends.add(`${future.key} ${future.status}`);
-  assertEquals(ends, new Set([...fine.map(({ key }) => `${key} finished`), `${failing.key} error`]));
-  assertEquals((await wait([...fine, failing])).notDone, []);
-});
-
-Deno.test("With TLS and authorization, workers import task modules", async () => {
-  await using cluster = await ruledCluster({ nWorkers: 1 });
-  const source = "export const double = (x) => 2 * x;";
-  const module = remoteModule<{ double: (x: number) => number }>(
-    `data:text/javascript,${encodeURIComponent(source)}`,
-  );
-  assertEquals(await cluster.client.submit(module.double, 21).result(), 42);
 });
 
 Deno.test("With TLS and authorization, the results of a lost worker are recomputed", async () => {
@@ -201,7 +200,7 @@ Deno.test("With TLS and authorization, administrators retire workers, whose resu
 });
 
 Deno.test("With TLS and authorization, the scheduler fetches results from workers on a peer's behalf", async () => {
-  await using cluster = await ruledCluster();
+  await using cluster = await ruledCluster({ nWorkers: 1 });
   const { client, scheduler, pki } = cluster;
   const future = client.submit((n: number) => new Uint8Array(n).fill(7), 5000);
   await client.gather([future]);
