@@ -15,8 +15,8 @@ export function groupsOf(modules: readonly string[], size: number): string[][] {
     modules,
     (path) => path.endsWith(ALONE) ? "alone" : path.startsWith(SIMULATION) ? "simulation" : "others",
   );
-  // Neighbours load the same modules, and can share a cluster.
-  const shared = Map.groupBy(others, (_, i) => Math.floor(i / size)).values();
+  // Neighbours load the same modules, and can share a cluster. `worker/` is the slowest folder, and the last.
+  const shared = [...Map.groupBy(others, (_, i) => Math.floor(i / size)).values()].reverse();
   return [...simulation === undefined ? [] : [simulation], ...shared, ...alone.map((path) => [path])];
 }
 
