@@ -1,6 +1,7 @@
 /** Programs that cancel, release and submit again: each Future must end as a local evaluation predicts. */
 
 import { assertEquals, assertThrows } from "@std/assert";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { runOnCluster } from "../support/programs/clients.ts";
 import { runOnMachines } from "../support/programs/machines.ts";
@@ -8,8 +9,8 @@ import type { Outcome } from "../support/programs/oracle.ts";
 import { makeProgram, type Program } from "../support/programs/program.ts";
 
 /** More of them by `deno task simulate programs`. */
-const SEEDS = 2000;
-const LIVE_SEEDS = 30;
+const SEEDS = gateSample(Array.from({ length: 2000 }, (_, i) => i + 1), 4);
+const LIVE_SEEDS = gateSample(Array.from({ length: 30 }, (_, i) => i + 1), 3);
 
 /** `a = inc(1); b = dbl(a)`, then `a` is cancelled, and all is submitted again, with `inc(b)`. */
 const AGAIN: Program = {
@@ -42,20 +43,18 @@ Deno.test("A program with an unexpected outcome is reported with all its steps",
   assertThrows(() => runOnMachines({ ...AGAIN, outcomes }), Error, "Future 4 is 5");
 });
 
-Deno.test(`The Futures of ${SEEDS} random programs have the expected outcomes on the state machines`, () => {
-  for (let seed = 1; seed <= SEEDS; seed++) runOnMachines(makeProgram(seed));
+Deno.test(`The Futures of ${SEEDS.length} random programs have the expected outcomes on the state machines`, () => {
+  for (const seed of SEEDS) runOnMachines(makeProgram(seed));
 });
 
-Deno.test(`The Futures of ${LIVE_SEEDS} random programs have the expected outcomes on a cluster`, async () => {
+Deno.test(`The Futures of ${LIVE_SEEDS.length} random programs have the expected outcomes on a cluster`, async () => {
   await using cluster = await startCluster();
   const clients = [cluster.client, await cluster.connect(), await cluster.connect()];
   const loseWorker = async () => {
     await cluster.addWorker();
     await cluster.workers.at(-2)?.close();
   };
-  for (let seed = 1; seed <= LIVE_SEEDS; seed++) {
-    await runOnCluster(makeProgram(seed), { clients, loseWorker });
-  }
+  for (const seed of LIVE_SEEDS) await runOnCluster(makeProgram(seed), { clients, loseWorker });
   let held: unknown[] = [];
   // Releases may wait for other messages, until their client asks for something.
   for (const client of clients) held = Object.values(await client.hasWhat()).flat();

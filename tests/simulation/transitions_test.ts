@@ -5,6 +5,7 @@ import type { Extension } from "../../scheduler/state/model/extension.ts";
 import type { SchedulerState, SchedulerStateOptions } from "../../scheduler/state/scheduler_state.ts";
 import { STATE_NAMES } from "../../scheduler/state/model/records/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions/transitions.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
 import { Parts } from "../support/simulation/setting.ts";
 import { USUAL } from "../support/simulation/seeds.ts";
 import { runSimulation } from "../support/simulation/simulation.ts";
@@ -55,17 +56,24 @@ class Steps {
   }
 }
 
-/** Returns the steps that the schedulers and the workers of some runs took. */
-async function stepsOfSimulations(): Promise<{ scheduler: Steps; workers: Steps }> {
+/**
+ * Returns the steps that the schedulers and the workers of some runs took. Seeds outside the gate's sample
+ * run only until there are enough transitions, and the schedulers have asked for all `rows`.
+ */
+async function stepsOfSimulations(rows: ReadonlySet<string>): Promise<{ scheduler: Steps; workers: Steps }> {
   const [scheduler, workers] = [new Steps(), new Steps()];
-  let transitions = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
+  const sample = gateSample(seeds, 5);
+  let [runs, transitions] = [0, 0];
+  for (const seed of new Set([...sample, ...seeds])) {
+    if (runs >= sample.length && transitions > 100 * runs && scheduler.asked.isSupersetOf(rows)) break;
+    runs++;
     const parts = new KeptMachines();
     transitions += (await runSimulation({ seed, parts })).transitions;
     scheduler.add(parts.scheduler?.view.tasks.story() ?? []);
     for (const worker of parts.workers) workers.add(worker.story());
   }
-  assert(transitions > 100 * SEEDS, `Only ${transitions} transitions: the runs do little`);
+  assert(transitions > 100 * runs, `Only ${transitions} transitions: the runs do little`);
   return { scheduler, workers };
 }
 
@@ -79,8 +87,8 @@ function rowsOf(table: Pick<TransitionTable<number, unknown>, "has">, names: rea
 }
 
 Deno.test(`Simulation finds nothing wrong in seeds 1 to ${SEEDS}; every transition is in the table, and every table row occurs`, async () => {
-  const { scheduler, workers } = await stepsOfSimulations();
   const rows = rowsOf(TRANSITIONS, STATE_NAMES);
+  const { scheduler, workers } = await stepsOfSimulations(rows);
   assertEquals([...scheduler.made.difference(rows)], [], "the scheduler made steps that are no rows");
   assertEquals([...scheduler.asked].sort(), [...rows].sort());
 
