@@ -85,12 +85,16 @@ Deno.test("README.md's first program runs on Node, without jsr: and without a wa
   assertEquals([stdout, stderr], [`${printed}\n`, ""]);
 });
 
-// For this, npm builds the package twice more.
 Deno.test("npm installs the package from a git repository", async () => {
+  // npm runs `prepare` twice in its own clone, which starts without `dist/`. The second build is identical.
+  const manifest = JSON.parse(await Deno.readTextFile(`${clone}/package.json`));
+  manifest.scripts.prepare = `test -d dist || ${manifest.scripts.prepare}`;
+  await Deno.writeTextFile(`${clone}/package.json`, JSON.stringify(manifest));
   const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
   for (const args of [["init", "--quiet"], ["add", "."], [...author, "commit", "-qm", "Test"]]) {
     await mustRun(clone, "git", ...args);
   }
+  await mustRun(clone, "git", "check-ignore", "dist");
   const cwd = await project("git");
   await mustRun(cwd, "npm", "install", "--no-audit", "--no-fund", `git+file://${clone}`);
   await Deno.writeTextFile(`${cwd}/local.js`, LOCAL);
