@@ -32,18 +32,64 @@ const sumTree = async (depth: number, self: string): Promise<number> => {
   return (await client.gather(children)).reduce((a, b) => a + b);
 };
 
-Deno.test("workerClient lets tasks wait for other tasks on a single-threaded cluster", async () => {
+Deno.test("workerClient on a single-threaded cluster", async (t) => {
   await using cluster = await sharedCluster({ nWorkers: 1 });
   const { client } = cluster;
-  const inner = await client.submit(async (values: Float64Array) => {
-    await using own = await workerClient();
-    const shared = await own.scatter(values);
-    const parts = own.map((all: Float64Array, i: number) => all[i] ?? NaN, [shared, shared], [1, 2]);
-    const total = own.submit((xs: number[]) => xs.reduce((a, b) => a + b), parts);
-    return await total.result();
-  }, new Float64Array(100_000).fill(21)).result();
-  assertEquals(inner, 42);
-  assertEquals(Object.values(await client.processing()).flat(), []);
+
+  await t.step("lets tasks wait for other tasks", async () => {
+    const inner = await client.submit(async (values: Float64Array) => {
+      await using own = await workerClient();
+      const shared = await own.scatter(values);
+      const parts = own.map((all: Float64Array, i: number) => all[i] ?? NaN, [shared, shared], [1, 2]);
+      const total = own.submit((xs: number[]) => xs.reduce((a, b) => a + b), parts);
+      return await total.result();
+    }, new Float64Array(100_000).fill(21)).result();
+    assertEquals(inner, 42);
+    assertEquals(Object.values(await client.processing()).flat(), []);
+  });
+
+  await t.step("the error of an inner task has its source line, and names both tasks", async () => {
+    const outer = client.submit(async () => {
+      await using own = await workerClient();
+      return await own.submit((n: number) => {
+        const doubled = 2 * n;
+        throw new RangeError(`no ${doubled}`);
+      }, 2).result();
+    });
+    const error = await outer.exception();
+    assertMatch(
+      error?.stack ?? "",
+      /^RangeError: no 4\n +at lambda \(line 3 of the function as it was sent\)\n +at task "\S+"\n +at task "\S+"$/,
+    );
+  });
+
+  await t.step("is closed when its task ends, and is not available outside tasks", async () => {
+    const key = await client.submit(async () => {
+      const left = await workerClient();
+      const future = left.submit(() => "kept by nobody");
+      await future.result();
+      return future.key;
+    }).result();
+    while (Object.values(await client.hasWhat()).flat().includes(key));
+    const error = await assertRejects(() => outsideOfTasks(workerClient), DistributedError, "Client.connect");
+    assertEquals(error.code, "NO_TASK");
+  });
+
+  await t.step("accepts an actor class that contains loops and is declared inside the task", async () => {
+    const sum = client.submit(async () => {
+      class Adder {
+        add(numbers: readonly number[]) {
+          let sum = 0;
+          for (const number of numbers) sum += number;
+          return sum;
+        }
+      }
+      await using own = await workerClient();
+      using adder = await own.actor(Adder);
+      return await adder.add([1, 2]);
+    });
+    assertEquals(await sum.result(), 3);
+  });
 });
 
 Deno.test("workerClient works in many tasks at once, and in nested tasks", async () => {
@@ -58,39 +104,6 @@ Deno.test("workerClient works in many tasks at once, and in nested tasks", async
   }, Array.from({ length: 20 }, (_, i) => i));
   assertEquals(await tree.result(), 8);
   assertEquals((await client.gather(many)).reduce((a, b) => a + b), 380);
-});
-
-Deno.test("workerClient: the error of an inner task has its source line, and names both tasks", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
-  const outer = cluster.client.submit(async () => {
-    await using own = await workerClient();
-    return await own.submit((n: number) => {
-      const doubled = 2 * n;
-      throw new RangeError(`no ${doubled}`);
-    }, 2).result();
-  });
-  const error = await outer.exception();
-  assertMatch(
-    error?.stack ?? "",
-    /^RangeError: no 4\n +at lambda \(line 3 of the function as it was sent\)\n +at task "\S+"\n +at task "\S+"$/,
-  );
-});
-
-Deno.test("workerClient accepts an actor class that contains loops and is declared inside the task", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
-  const sum = cluster.client.submit(async () => {
-    class Adder {
-      add(numbers: readonly number[]) {
-        let sum = 0;
-        for (const number of numbers) sum += number;
-        return sum;
-      }
-    }
-    await using own = await workerClient();
-    using adder = await own.actor(Adder);
-    return await adder.add([1, 2]);
-  });
-  assertEquals(await sum.result(), 3);
 });
 
 Deno.test("workerClient has the rights of the worker's client certificate, which the task never sees", async () => {
@@ -120,20 +133,6 @@ Deno.test("workerClient has the rights of the worker's client certificate, which
   const message = await refused.result();
   assertStringIncludes(message, `the certificate "CN=workers,OU=workers,O=test" is a worker`);
   assertStringIncludes(message, "distributed.comm.tls.client.cert");
-});
-
-Deno.test("workerClient is closed when its task ends, and is not available outside tasks", async () => {
-  await using cluster = await sharedCluster({ nWorkers: 1 });
-  const { client } = cluster;
-  const key = await client.submit(async () => {
-    const left = await workerClient();
-    const future = left.submit(() => "kept by nobody");
-    await future.result();
-    return future.key;
-  }).result();
-  while (Object.values(await client.hasWhat()).flat().includes(key));
-  const error = await assertRejects(() => outsideOfTasks(workerClient), DistributedError, "Client.connect");
-  assertEquals(error.code, "NO_TASK");
 });
 
 Deno.test("A task without permissions can't connect through its worker either", async () => {
@@ -245,47 +244,59 @@ for (const executor of ["threads", "processes"] as const) {
   });
 }
 
-Deno.test("workerClient: a task that is stopped keeps its locks until it has ended", async () => {
+Deno.test("workerClient: a task that is stopped", async (t) => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ config: LONG_GRACE });
-  const holder = client.submit(async () => {
-    await using own = await workerClient();
-    await using _lease = await own.lock("held").acquire();
-    const { promise, resolve } = Promise.withResolvers();
-    Object.assign(globalThis, { goOn: resolve });
-    await Promise.all([own.event("holds").set(), own.event("never").wait()])
-      .catch(() => Object.assign(globalThis, { isTidying: true }));
-    await promise;
-  });
-  await client.event("holds").wait();
-  await holder.cancel();
-  const anew = client.with({ pure: false });
-  while (!await anew.submit(() => "isTidying" in globalThis).result());
-  await assertRejects(() => client.lock("held").acquire({ timeout: 200 }), TimeoutError);
-  await anew.submit(() => void Reflect.get(globalThis, "goOn")()).result();
-  await using _lease = await client.lock("held").acquire();
-});
 
-Deno.test("workerClient: a stopped task cleans up, even while its heap is being checked", async () => {
-  await using cluster = await startCluster({ nWorkers: 0 });
-  const { client } = cluster;
-  await cluster.addWorker({ config: LONG_GRACE });
-  const holder = client.submit(async () => {
-    const own = await workerClient();
-    await own.lock("held").acquire();
-    try {
-      await own.event("holds").set();
-      await own.event("never").wait();
-    } finally {
-      Reflect.get(globalThis, "dask_stop_flag")[2] = 1; // as the worker does from time to time
-      ["tidied"].forEach((name) => Reflect.set(globalThis, name, true));
-    }
+  await t.step("keeps its locks until it has ended", async () => {
+    const holder = client.submit(async () => {
+      await using own = await workerClient();
+      await using _lease = await own.lock("held").acquire();
+      const { promise, resolve } = Promise.withResolvers();
+      Object.assign(globalThis, { goOn: resolve });
+      await Promise.all([own.event("holds").set(), own.event("never").wait()])
+        .catch(() => Object.assign(globalThis, { isTidying: true }));
+      await promise;
+    });
+    await client.event("holds").wait();
+    await holder.cancel();
+    const anew = client.with({ pure: false });
+    while (!await anew.submit(() => "isTidying" in globalThis).result());
+    await assertRejects(() => client.lock("held").acquire({ timeout: 200 }), TimeoutError);
+    await anew.submit(() => void Reflect.get(globalThis, "goOn")()).result();
+    await using _lease = await client.lock("held").acquire();
   });
-  await client.event("holds").wait();
-  await holder.cancel();
-  await using _lease = await client.lock("held").acquire(); // so it has ended
-  assert(await client.submit(() => "tidied" in globalThis).result());
+
+  await t.step("cleans up, even while its heap is being checked", async () => {
+    const holder = client.submit(async () => {
+      const own = await workerClient();
+      await own.lock("held too").acquire();
+      try {
+        await own.event("holds too").set();
+        await own.event("never").wait();
+      } finally {
+        Reflect.get(globalThis, "dask_stop_flag")[2] = 1; // as the worker does from time to time
+        ["tidied"].forEach((name) => Reflect.set(globalThis, name, true));
+      }
+    });
+    await client.event("holds too").wait();
+    await holder.cancel();
+    await using _lease = await client.lock("held too").acquire(); // so it has ended
+    assert(await client.submit(() => "tidied" in globalThis).result());
+  });
+
+  await t.step("keeps its client during the grace period if it uses its signal", async () => {
+    const tidy = client.submit(async () => {
+      const { signal } = currentTask();
+      await using own = await workerClient();
+      await own.event("begun").set();
+      await own.event("never").wait({ signal }).catch(() => own.event("tidied").set());
+    });
+    await client.event("begun").wait();
+    await tidy.cancel();
+    await client.event("tidied").wait();
+  });
 });
 
 for (const executor of ["threads", "processes"] as const) {
@@ -337,21 +348,6 @@ Deno.test("workerClient: timeouts apply in a process, even while short tasks hav
   const futures = client.with({ timeout: 300 }).map(sometimes, Array(100).keys().map((x) => 1000 + x));
   const errors = await Promise.all(futures.map((future) => future.exception()));
   assert(errors.every((error, x) => x % 20 !== 19 || error instanceof TaskTimeoutError));
-});
-
-Deno.test("workerClient: a cancelled task that uses its signal keeps its client during the grace period", async () => {
-  await using cluster = await startCluster({ nWorkers: 0 });
-  const { client } = cluster;
-  await cluster.addWorker({ config: LONG_GRACE });
-  const tidy = client.submit(async () => {
-    const { signal } = currentTask();
-    await using own = await workerClient();
-    await own.event("begun").set();
-    await own.event("never").wait({ signal }).catch(() => own.event("tidied").set());
-  });
-  await client.event("begun").wait();
-  await tidy.cancel();
-  await client.event("tidied").wait();
 });
 
 /** Starts `count` tasks that wait for the event "go", and resolves when all have seceded. */
