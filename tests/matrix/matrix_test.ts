@@ -1,7 +1,16 @@
 /** A pairwise subset of the TLS test matrix; `deno task test matrix` runs all combinations. */
 
 import { assert, assertEquals } from "@std/assert";
-import { allCases, isLibrary, isProgram, pairwise, testedCases, titleOf } from "../support/matrix/cases.ts";
+import { gateSample } from "../../tools/common/commit_sample.ts";
+import {
+  allCases,
+  type Case,
+  isLibrary,
+  isProgram,
+  pairwise,
+  testedCases,
+  titleOf,
+} from "../support/matrix/cases.ts";
 import { KINDS } from "../support/matrix/expected.ts";
 import { Matrix } from "../support/matrix/run.ts";
 
@@ -34,8 +43,30 @@ Deno.test("allCases runs scheduler, worker and client as programs with every cer
   }
 });
 
+/** Whether our end decides the outcome: by refusing to start, or else by verifying the other end. */
+function isOursToDecide({ kind, odd, parties }: Case): boolean {
+  const verifier = odd === "dialler" ? "listener" : "dialler";
+  return parties[kind.start === undefined ? verifier : odd] === "ours";
+}
+
+/**
+ * Returns the cases that the gate runs: one for every kind at each end, if possible one that our end decides,
+ * and a tenth of all. Outside of the gate, it returns all.
+ */
+function sampleForGate(cases: readonly Case[]): readonly Case[] {
+  const groups = Map.groupBy(cases, ({ kind, odd }) => `${kind.name} at the ${odd}`);
+  const ofEachGroup = [...groups.values()].flatMap((group) => {
+    const candidates = group.some(isOursToDecide) ? group.filter(isOursToDecide) : group;
+    return gateSample(candidates, candidates.length);
+  });
+  const chosen = new Set([...ofEachGroup, ...gateSample(cases, 10)]);
+  return cases.filter((one) => chosen.has(one));
+}
+
 Deno.test("Connections with every kind of certificate and file, to every peer, have the outcome in the table", async () => {
-  const cases = testedCases();
+  const all = testedCases();
+  const cases = sampleForGate(all);
+  assertEquals(new Set(cases.map(({ kind }) => kind.name)), new Set(all.map(({ kind }) => kind.name)));
   await using matrix = await Matrix.start(undefined);
   const results = await matrix.run(cases);
   assertEquals(results.length, cases.length);
