@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { existsSync } from "node:fs";
 import { HAS_FIREWALLS, type Host, Hosts } from "../support/hosts/hosts.ts";
 import { pollUntil } from "../support/poll.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const ROWS = 6000;
 const GROUPS = 7;
@@ -63,9 +64,14 @@ Deno.test(
       await hosts.add("walled", "public", "firewall"),
     ];
     await hosts.confine("laptop", head);
-    const all = [head, plain, laptop, walled];
-    await Promise.all(all.map((host) => host.run("deno install -g -A jsr:@dask/distributed/dask")));
+    await head.run("deno install -g -A jsr:@dask/distributed/dask");
     await head.run(`dask certs certs --address ${head.address}`);
+    // A copy is cheaper than an installation, which `hosts_test.ts` does on every host.
+    const installed = [".deno", ".cache"].map((name) => head.outside(`home/${name}`));
+    for (const host of [plain, laptop, walled]) {
+      const { code, stderr } = await runToEnd({ command: ["cp", "-a", ...installed, host.outside("home")] });
+      assertEquals(code, 0, stderr);
+    }
     const startScheduler = async () => {
       const scheduler = head.start(
         `env ${LIFETIME} dask scheduler --config certs/scheduler.yaml --journal journal.db`,

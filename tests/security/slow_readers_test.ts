@@ -78,7 +78,7 @@ Deno.test("a client that never reads is disconnected, uses little memory, and do
 
 Deno.test("many clients from one host that never read are disconnected before they use much memory in total", async () => {
   await using cluster = await ProcessCluster.start(1, {
-    settings: "{comm: {limits: {queued-bytes-per-host: 32MiB}}}",
+    settings: "{comm: {limits: {queued-bytes-per-host: 16MiB}}}",
   });
   const { client, scheduler } = cluster;
   const done = client.submit((x: number) => x + 1, 1);
